@@ -93,10 +93,15 @@ func (o Overview) unservedReason(d DestinationStatus) Finding {
 	return f
 }
 
+// pauseReasons reports each pause, and each process that has not confirmed it.
 func (o Overview) pauseReasons() (reasons []Finding) {
 	for _, p := range o.Pauses {
+		subject, argument := "delivery to "+p.Destination, shell.Quote(p.Destination)
+		if p.Destination == AllWorkers {
+			subject, argument = "every worker", "--all-workers"
+		}
 		f := Finding{Code: "destination-paused", Destination: p.Destination, Since: p.At,
-			Message: fmt.Sprintf("delivery to %s was paused by %s %s (%s)", p.Destination, p.By, words.Relative(p.At), cmp.Or(p.Reason, "no reason was given"))}
+			Message: fmt.Sprintf("%s was paused by %s %s (%s)", subject, p.By, words.Relative(p.At), cmp.Or(p.Reason, "no reason was given"))}
 		c := p.Confirmation
 		if !c.Confirmed {
 			f.Message += ", but the pause is not confirmed"
@@ -107,7 +112,7 @@ func (o Overview) pauseReasons() (reasons []Finding) {
 		if c.Unknown != "" {
 			f.Message += "; " + c.Unknown
 		}
-		reasons = append(reasons, f.remedy("when that reason no longer applies, resume it", "outrider resume "+shell.Quote(p.Destination)))
+		reasons = append(reasons, f.remedy("when that reason no longer applies, resume it", "outrider resume "+argument))
 		for _, u := range c.Unconfirmed {
 			reasons = append(reasons, Finding{Code: "pause-unconfirmed", Destination: p.Destination, Relay: u.Name, Message: u.String(), Fix: u.Fix})
 		}

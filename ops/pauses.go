@@ -24,7 +24,11 @@ type Pauses struct {
 	audit   *AuditLog
 }
 
-// PauseRequest names a destination to pause or resume.
+// AllWorkers is the name that pauses or resumes every worker of a task table, including those that
+// start later. Its pause is separate from those of single workers.
+const AllWorkers = pauses.AllWorkers
+
+// PauseRequest names a destination, a worker or AllWorkers to pause or resume.
 type PauseRequest struct {
 	Destination string `json:"destination"`
 	Reason      string `json:"reason,omitempty"`
@@ -41,6 +45,8 @@ type PauseResult struct {
 	Confirmation *PauseConfirmation `json:"confirmation,omitempty"`
 	// Scope is set after the pause of tasks.
 	Scope PauseScope `json:"scope,omitzero"`
+	// Remaining is set after a resume of tasks. It names the other pauses that still stop some of the same workers.
+	Remaining []string `json:"remaining,omitempty"`
 }
 
 // DestinationPause describes a paused destination.
@@ -53,6 +59,8 @@ type DestinationPause struct {
 	Confirmation *PauseConfirmation `json:"confirmation,omitempty"`
 	// Scope is set for the pause of tasks.
 	Scope PauseScope `json:"scope,omitzero"`
+	// WorkerOnly reports that the pause is limited to the worker of this name, even if the queue has the same name.
+	WorkerOnly bool `json:"worker_only,omitempty"`
 }
 
 // PausedDestinations lists the paused destinations by name.
@@ -67,9 +75,17 @@ func (p *Pauses) PausedDestinations(ctx context.Context) ([]DestinationPause, er
 // PauseDestination stops delivery until ResumeDestination is called. Events
 // accumulate and use no attempts. It waits up to five seconds for the running relays and
 // workers to confirm the pause; a missing confirmation is not an error.
+//
+// The name of a configured or running worker pauses only that worker. A pause that already exists
+// keeps its coverage; see PauseScope.
 func (p *Pauses) PauseDestination(ctx context.Context, by Actor, r PauseRequest) (PauseResult, error) {
+	var workerOnly bool
+	if p.cfg.Tasks {
+		workers, _ := p.readWorkerInstances(ctx) // a pause must be possible without the reports
+		workerOnly = slices.Contains(namesOfWorkers(workers), r.Destination)
+	}
 	changed, err := p.change(ctx, by, "destination.pause", r, func(ctx context.Context, tx *sql.Tx) (bool, error) {
-		return p.db.Pauses.Insert(ctx, tx, p.cfg.Table, opsdb.PauseRow{Destination: r.Destination, By: by.Name, Reason: r.Reason})
+		return p.insertPause(ctx, tx, opsdb.PauseRow{Destination: r.Destination, By: by.Name, Reason: r.Reason}, workerOnly)
 	})
 	result := PauseResult{Destination: r.Destination, Paused: true, Changed: changed}
 	if err == nil {
@@ -79,12 +95,43 @@ func (p *Pauses) PauseDestination(ctx context.Context, by Actor, r PauseRequest)
 	return result, err
 }
 
-// ResumeDestination ends a pause.
+// insertPause records a pause and its mark; see pauses.Table.WorkerMarks. It changes nothing, and
+// returns false, if the name is already paused.
+func (p *Pauses) insertPause(ctx context.Context, tx *sql.Tx, row opsdb.PauseRow, workerOnly bool) (bool, error) {
+	inserted, err := p.db.Pauses.Insert(ctx, tx, p.cfg.Table, row)
+	if err != nil || !inserted {
+		return false, err
+	}
+	err = p.deleteMark(ctx, tx, row.Destination) // a resume by 0.10.0 leaves one
+	if err == nil && workerOnly {
+		_, err = p.db.Pauses.Insert(ctx, tx, p.table().WorkerMarks(), row)
+	}
+	return true, err
+}
+
+// deleteMark deletes the row that limits the pause of a name to one worker, if there is one.
+func (p *Pauses) deleteMark(ctx context.Context, tx *sql.Tx, name string) error {
+	if !p.cfg.Tasks {
+		return nil
+	}
+	_, err := p.db.Pauses.Delete(ctx, tx, p.table().WorkerMarks(), name)
+	return err
+}
+
+// ResumeDestination ends the pause of one name. Other pauses can still stop the same workers; see PauseResult.Remaining.
 func (p *Pauses) ResumeDestination(ctx context.Context, by Actor, r PauseRequest) (PauseResult, error) {
 	changed, err := p.change(ctx, by, "destination.resume", r, func(ctx context.Context, tx *sql.Tx) (bool, error) {
-		return p.db.Pauses.Delete(ctx, tx, p.cfg.Table, r.Destination)
+		deleted, err := p.db.Pauses.Delete(ctx, tx, p.cfg.Table, r.Destination)
+		if err != nil {
+			return false, err
+		}
+		return deleted, p.deleteMark(ctx, tx, r.Destination)
 	})
-	return PauseResult{Destination: r.Destination, Changed: changed}, err
+	result := PauseResult{Destination: r.Destination, Changed: changed}
+	if err == nil && p.cfg.Tasks {
+		result.Remaining = p.overlappingPauses(ctx, r.Destination)
+	}
+	return result, err
 }
 
 // change validates a request, and commits write together with its audit entry.
@@ -120,8 +167,11 @@ func (p *Pauses) commit(ctx context.Context, by Actor, entry AuditRecord, write 
 const defaultQueue = "tasks"
 
 // requireDestination accepts a destination or worker that is configured, registered or running, or that was
-// retired while paused.
+// retired while paused. On a task table, it also accepts AllWorkers.
 func (p *Pauses) requireDestination(ctx context.Context, name string) error {
+	if p.cfg.Tasks && name == AllWorkers {
+		return nil
+	}
 	known := append(convertAll(p.cfg.Doctor.Destinations, func(d DoctorDestination) string { return d.Name }), p.cfg.Workers...)
 	paused, err := p.table().List(ctx)
 	if err != nil || slices.Contains(known, name) || slices.ContainsFunc(paused, func(p pauses.Pause) bool { return p.Destination == name }) {

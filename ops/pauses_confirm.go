@@ -123,13 +123,14 @@ func (p *Pauses) describePauses(ctx context.Context, list []pauses.Pause) []Dest
 	if err == nil {
 		all, err = p.processes(ctx, status.Relays)
 	}
-	workers, paused := p.workerInstances(status, all), convertAll(list, func(pause pauses.Pause) string { return pause.Destination })
+	workers := p.workerInstances(status, all)
 	for i, pause := range list {
-		d := DestinationPause{Destination: pause.Destination, By: pause.By, Reason: pause.Reason, At: pause.At}
+		d := DestinationPause{Destination: pause.Destination, By: pause.By, Reason: pause.Reason, At: pause.At, WorkerOnly: pause.WorkerOnly}
 		if err != nil {
 			d.Confirmation = p.unknownConfirmation(err)
 		} else {
-			d.Confirmation, d.Scope = confirm(pause, all, p.cfg.Tasks || status.Workers), scopeOfPause(pause.Destination, workers, paused)
+			d.Confirmation = confirm(pause, all, p.cfg.Tasks || status.Workers)
+			d.Scope = scopeOfPause(pause, workers, list)
 		}
 		described[i] = d
 	}
@@ -140,12 +141,17 @@ func (p *Pauses) unknownConfirmation(err error) *PauseConfirmation {
 	return &PauseConfirmation{Unknown: "it is unknown which relays and workers follow the pause: " + p.cfg.Redact(err.Error())}
 }
 
+// confirm sorts the processes that a pause concerns by whether they have applied it.
 func confirm(pause pauses.Pause, all []process, tasks bool) *PauseConfirmation {
 	c := &PauseConfirmation{}
 	for _, p := range all {
 		tasks = tasks || p.Kind == "worker"
 		switch r := p.report; {
-		case r != nil && r.Serves != nil && !slices.Contains(r.Serves, pause.Destination):
+		case r != nil && pause.Destination == AllWorkers && !r.KnowsScopes():
+			c.Unconfirmed = append(c.Unconfirmed, UnconfirmedProcess{Name: p.Name, Kind: p.Kind, Version: p.Version,
+				Reason: "its release ignores the pause of all workers", Fix: "upgrade it, or pause each of its workers by name"})
+		case r != nil && pause.Destination != AllWorkers && r.Serves != nil && !slices.Contains(r.Serves, pause.Destination):
+		case r != nil && r.Exempt(pause):
 		case r != nil && r.Confirms(pause):
 			c.ConfirmedBy = append(c.ConfirmedBy, p.Process)
 		default:

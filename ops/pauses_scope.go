@@ -5,14 +5,18 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/outrider-dev/outrider/internal/opskit/pauses"
 	"github.com/outrider-dev/outrider/store"
 )
 
 // PauseScope describes what the pause of one name stops in a task table.
 //
-// A table has one queue, which keeps the name under which it was first registered, often that of
-// its first worker. A pause of that name stops all workers of a process, unless one of them has the
-// name. The name alone therefore does not show whether the other workers continue.
+// The pause of a worker stops that worker, and the pause of AllWorkers stops all of them.
+//
+// A table also has one queue, which keeps the name under which it was first registered, often that of
+// its first worker. If no worker was known to have that name when it was paused, or 0.10.0 has recorded
+// the pause, it stops all workers of each process that has no worker of that name. The name alone
+// therefore does not show whether the other workers continue.
 type PauseScope struct {
 	// Workers are those that the pause stops in at least one process.
 	Workers []string `json:"workers,omitempty"`
@@ -64,18 +68,51 @@ func (p *Pauses) NamedWorkers(ctx context.Context) (workers []NamedWorker, _ err
 	return workers, err
 }
 
-// ScopeOfPause returns what a pause of a name would stop, apart from any other pause.
+// ScopeOfPause returns what a new pause of a name would stop, apart from any other pause.
 func (p *Pauses) ScopeOfPause(ctx context.Context, name string) (PauseScope, error) {
 	instances, err := p.readWorkerInstances(ctx)
-	return scopeOfPause(name, instances, []string{name}), err
+	pause := pauses.Pause{Destination: name, WorkerOnly: slices.Contains(namesOfWorkers(instances), name)}
+	return scopeOfPause(pause, instances, nil), err
+}
+
+// overlappingPauses returns the names of the pauses that stop some of the workers that a name stands for.
+// It follows a change that has committed, so after an error it returns those that it has found.
+func (p *Pauses) overlappingPauses(ctx context.Context, name string) (names []string) {
+	list, _ := p.PausedDestinations(ctx)
+	if len(list) == 0 {
+		return nil
+	}
+	resumed, _ := p.ScopeOfPause(ctx, name)
+	for _, other := range list {
+		overlaps := slices.ContainsFunc(other.Scope.Workers, func(worker string) bool { return slices.Contains(resumed.Workers, worker) })
+		if overlaps || name == AllWorkers || other.Destination == AllWorkers {
+			names = append(names, other.Destination)
+		}
+	}
+	return names
 }
 
 // workerInstance is a worker in one process, or a configured worker that no process reports.
 type workerInstance struct {
-	name     string
-	types    []string // has "" for any type
-	pausedBy []string // the names whose pauses stop it
-	running  bool
+	name  string
+	types []string // has "" for any type
+	// queue is the name of the queue, or "" if a worker of the same process has that name.
+	queue       string
+	knowsScopes bool // see pauses.Report.KnowsScopes
+	running     bool
+}
+
+// stoppedBy reports whether the worker obeys a pause.
+func (w workerInstance) stoppedBy(p pauses.Pause) bool {
+	switch p.Destination {
+	case w.name:
+		return true
+	case AllWorkers:
+		return w.knowsScopes
+	case w.queue:
+		return !p.WorkerOnly || !w.knowsScopes
+	}
+	return false
 }
 
 func (p *Pauses) readWorkerInstances(ctx context.Context) ([]workerInstance, error) {
@@ -87,35 +124,33 @@ func (p *Pauses) readWorkerInstances(ctx context.Context) ([]workerInstance, err
 	return p.workerInstances(status, running), err
 }
 
+// workerInstances lists the workers of the running processes, and the configured ones that none of them has.
 func (p *Pauses) workerInstances(status store.Status, running []process) (all []workerInstance) {
 	for _, process := range running {
 		r := process.report
 		if r == nil || !r.Worker || len(r.Serves) == 0 {
 			continue
 		}
-		queue, names := r.Serves[0], r.Serves[1:]
-		if len(names) == 0 { // a worker in a Go program has the queue's name
-			names = r.Serves
-		}
 		settings := make([]DeliverySettings, len(r.Settings))
 		for i, s := range r.Settings {
 			settings[i] = DeliverySettings(s)
 		}
-		all = append(all, instancesOfProcess(queue, names, settings, true)...)
+		all = append(all, instancesOfProcess(r.Serves[0], r.Workers(), settings, r)...)
 	}
 	queue, reported := defaultQueue, namesOfWorkers(all)
 	if len(status.Destinations) > 0 {
 		queue = status.Destinations[0].Name
 	}
-	configured := instancesOfProcess(queue, p.cfg.Workers, p.cfg.Settings, false)
+	configured := instancesOfProcess(queue, p.cfg.Workers, p.cfg.Settings, nil)
 	return append(all, slices.DeleteFunc(configured, func(w workerInstance) bool { return slices.Contains(reported, w.name) })...)
 }
 
-func instancesOfProcess(queue string, names []string, settings []DeliverySettings, running bool) []workerInstance {
+// instancesOfProcess returns the workers of one process. report is nil for the configured workers.
+func instancesOfProcess(queue string, names []string, settings []DeliverySettings, report *pauses.Report) []workerInstance {
 	return convertAll(names, func(name string) workerInstance {
-		w := workerInstance{name: name, pausedBy: []string{name}, running: running}
+		w := workerInstance{name: name, running: report != nil, knowsScopes: report == nil || report.KnowsScopes()}
 		if !slices.Contains(names, queue) {
-			w.pausedBy = append(w.pausedBy, queue)
+			w.queue = queue
 		}
 		for _, s := range settings {
 			if s.Destination == name {
@@ -126,13 +161,13 @@ func instancesOfProcess(queue string, names []string, settings []DeliverySetting
 	})
 }
 
-// scopeOfPause requires the names of all pauses in paused.
-func scopeOfPause(name string, all []workerInstance, paused []string) PauseScope {
+// scopeOfPause returns what one pause stops. A worker that one of others stops does not count as unpaused.
+func scopeOfPause(pause pauses.Pause, all []workerInstance, others []pauses.Pause) PauseScope {
 	var stopped, unpaused []workerInstance
 	for _, w := range all {
-		if slices.Contains(w.pausedBy, name) {
+		if w.stoppedBy(pause) {
 			stopped = append(stopped, w)
-		} else if !slices.ContainsFunc(w.pausedBy, func(by string) bool { return slices.Contains(paused, by) }) {
+		} else if !slices.ContainsFunc(others, w.stoppedBy) {
 			unpaused = append(unpaused, w)
 		}
 	}

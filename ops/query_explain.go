@@ -186,7 +186,7 @@ func (x *explainer) obstacles(ctx context.Context, e store.Entry, failing *store
 	}
 	for _, f := range x.overview.Reasons() {
 		// A task is also affected by the worker that runs its type.
-		applies := f.Destination == "" || f.Destination == e.Destination ||
+		applies := f.Destination == "" || f.Destination == e.Destination || f.Destination == AllWorkers ||
 			slices.ContainsFunc(x.settings.of(e.Destination, e.Type), func(s processSettings) bool { return s.Destination == f.Destination })
 		switch {
 		case !applies, f.Code == "group-held", e.State == store.Failed && f.Code != "relays-differ" && f.Code != "other-publisher":

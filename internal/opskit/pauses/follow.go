@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"os"
 	"reflect"
-	"slices"
 	"sync"
 	"time"
 
@@ -106,9 +104,11 @@ func (f *follower) poll(ctx context.Context) error {
 	if err == nil || errors.Is(err, errNoTable) {
 		next.Applied = map[string]int64{}
 		for _, p := range pauses {
-			next.Applied[p.Destination] = p.At.UnixMicro()
+			if !next.Exempt(p) {
+				next.Applied[p.Destination] = p.At.UnixMicro()
+			}
 		}
-		f.apply(slices.Sorted(maps.Keys(next.Applied)))
+		f.apply(next.pausedNames())
 	}
 	next.Refused = f.refusal()
 	if f.refresh != nil {

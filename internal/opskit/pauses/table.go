@@ -27,11 +27,24 @@ type Table struct {
 // table, so that a schedule and a worker can have the same name.
 const Schedules = "outbox_task_schedules"
 
+// AllWorkers is the name whose pause stops every worker of a task table. No worker can have this name.
+// Processes of 0.10.0 ignore it.
+const AllWorkers = "*"
+
 // Pause is a paused destination, worker or schedule.
 type Pause struct {
 	Destination, By, Reason string
 	At                      time.Time
+	// WorkerOnly reports that the pause stops only the workers of this name. Without it, a name that
+	// is also the queue's stops all workers of each process that has no worker of that name.
+	WorkerOnly bool
 }
+
+// WorkerMarks returns the value of table_name for the rows that set Pause.WorkerOnly.
+//
+// A mark is a second row, written after the pause, so that processes of 0.10.0 still obey the pause
+// itself. Their resume leaves the mark behind, so one that is older than its pause does not count.
+func (t Table) WorkerMarks() string { return t.Name + "#worker" }
 
 // errNoTable is also the result for a MySQL user without any privilege on the table.
 var errNoTable = errors.New("the table does not exist, or the role has no privilege on it")
@@ -73,17 +86,27 @@ func (t Table) list(ctx context.Context, exists bool) (pauses []Pause, _ error) 
 		}
 	}
 	var readOnly bool
+	markedAt := map[string]int64{}
 	err := sqldb.Query(ctx, t.DB, func(rows *sql.Rows) error {
 		var p Pause
+		var table string
 		var micros int64
-		if err := rows.Scan(&p.Destination, &p.By, &p.Reason, &micros, &readOnly); err != nil {
+		if err := rows.Scan(&table, &p.Destination, &p.By, &p.Reason, &micros, &readOnly); err != nil {
 			return err
+		}
+		if table != t.Name {
+			markedAt[p.Destination] = micros
+			return nil
 		}
 		p.At = time.UnixMicro(micros).UTC()
 		pauses = append(pauses, p)
 		return nil
-	}, t.bind(`select destination, paused_by, reason, paused_at, `+sqldb.ReadOnlyExpression(t.Dialect)+`
-		from outbox_pauses where table_name = ? order by destination`), t.Name)
+	}, t.bind(`select table_name, destination, paused_by, reason, paused_at, `+sqldb.ReadOnlyExpression(t.Dialect)+`
+		from outbox_pauses where table_name in (?, ?) order by destination`), t.Name, t.WorkerMarks())
+	for i, p := range pauses {
+		at, marked := markedAt[p.Destination]
+		pauses[i].WorkerOnly = marked && at >= p.At.UnixMicro()
+	}
 	if server := dbserver.Of(t.DB); readOnly && server != nil {
 		server.Expire() // the pause may have ended on a new primary
 	}

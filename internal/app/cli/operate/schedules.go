@@ -12,8 +12,8 @@ import (
 )
 
 func (c *pauseFlags) changeSchedule(t *selection.Table, method func(selection.Service, context.Context, ops.Actor, ops.ScheduleRequest) (ops.SchedulePauseResult, error), next string) (*output.Result, error) {
-	if c.Destination != "" || t.Copies {
-		return nil, command.Usagef("--schedule cannot be used with a destination or --copies")
+	if c.Destination != "" || c.AllWorkers || t.Copies {
+		return nil, command.Usagef("--schedule cannot be used with a destination, --all-workers or --copies")
 	}
 	t.Tasks = true
 	return command.WithExitCode(selection.WithService(t, selection.CanPause, func(s selection.Service) (*output.Result, error) {

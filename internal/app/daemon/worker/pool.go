@@ -109,7 +109,8 @@ func New(ctx context.Context, table Table, c Config) (*Pool, error) {
 }
 
 // SetPaused pauses the named workers and resumes the others. The queue's name means all
-// workers, unless one of them has that name.
+// workers, unless one of them has that name. The follower of the pauses omits a name whose pause is
+// limited to a worker of another process, and passes every name for a pause of all workers.
 func (p *Pool) SetPaused(names []string) {
 	all := slices.Contains(names, p.queue) && !slices.ContainsFunc(p.workers, func(w *worker) bool { return w.Name == p.queue })
 	for _, w := range p.workers {
