@@ -42,7 +42,7 @@ func actions() []action {
 	}, {
 		Name: "resume", Title: "Resume delivery", Role: access.Operator, Reason: true, command: "resume", back: "/destinations",
 		Effect: "All relays continue to send to this destination, starting with its backlog.",
-		done:   "Delivery has resumed.", run: call(service.ResumeDestination, pauseRequest),
+		done:   "Delivery has resumed.", run: call(service.ResumeDestination, pauseRequest), report: reportResume,
 		task: wording{"Resume tasks", "Workers start these tasks again.", "The tasks have resumed."},
 	}, {
 		Name: "pause-schedule", Title: "Pause schedule", Role: access.Operator, Reason: true, Danger: true, command: "pause", flag: "--schedule", back: "/",

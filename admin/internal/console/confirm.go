@@ -118,7 +118,15 @@ func (a action) Command(v *view) string {
 	if a.command == retryWaitingCommand {
 		return v.Command(a.command, "--destination", v.Param("subject"), "--class", v.Param("class"))
 	}
+	if a.OfAllWorkers(v) {
+		return v.Command(a.command + " --all-workers")
+	}
 	return v.command(a.reach, a.command, a.flag, v.Params.Get("subject"), "--destination", v.Param("destination"))
+}
+
+// OfAllWorkers reports whether the action pauses or resumes all workers.
+func (a action) OfAllWorkers(v *view) bool {
+	return v.Tasks && (a.Name == "pause" || a.Name == "resume") && v.Param("subject") == ops.AllWorkers
 }
 
 // Notice describes the action that led to this page. It returns nil if there was none.

@@ -112,7 +112,7 @@ func destinationsOf(o ops.Overview) ([]destination, error) {
 // the backlog of tasks, so all of them must be paused.
 func pauseOfBacklog(name string, pauses []ops.DestinationPause) *ops.DestinationPause {
 	return findPause(pauses, func(p ops.DestinationPause) bool {
-		return len(p.Scope.Unpaused) == 0 && (p.Destination == name || len(p.Scope.Workers) > 0)
+		return len(p.Scope.Unpaused) == 0 && (p.Destination == name || p.Destination == ops.AllWorkers || len(p.Scope.Workers) > 0)
 	})
 }
 
@@ -130,23 +130,23 @@ func findPause(pauses []ops.DestinationPause, matches func(ops.DestinationPause)
 type destinationsPage struct {
 	Destinations []destination
 	Workers      []workerCard
-	// QueuePause is the pause of a queue that no worker is named after.
-	QueuePause *ops.DestinationPause
-	// PausesAll reports that the queue's name pauses all of Workers.
-	PausesAll bool
+	// Shared reports that the backlog's card stands for all tasks, and not for one worker.
+	Shared bool
+	// AllPause is the pause of all workers, and QueuePause that of a queue that no worker is named after.
+	AllPause, QueuePause *ops.DestinationPause
 }
 
 // workerCard is a named worker with the pauses that stop it.
 type workerCard struct {
 	ops.NamedWorker
 	Own    *ops.DestinationPause
-	Queue  *ops.DestinationPause // of another name
+	Wider  *ops.DestinationPause // of all workers, or of the queue's name
 	Partly bool                  // the pauses leave it running in some process
 }
 
 // State summarizes the worker in a badge.
 func (w workerCard) State() string {
-	switch pause := cmp.Or(w.Own, w.Queue); {
+	switch pause := cmp.Or(w.Own, w.Wider); {
 	case pause != nil && w.Partly:
 		return "partly_paused"
 	case pause != nil && !pause.Confirmation.Confirmed:
@@ -159,16 +159,28 @@ func (w workerCard) State() string {
 	return "active"
 }
 
-func newWorkerCard(w ops.NamedWorker, pauses []ops.DestinationPause) workerCard {
-	card := workerCard{
-		NamedWorker: w,
-		Own:         findPause(pauses, func(p ops.DestinationPause) bool { return p.Destination == w.Name }),
-		Queue: findPause(pauses, func(p ops.DestinationPause) bool {
-			return p.Destination != w.Name && slices.Contains(p.Scope.Workers, w.Name)
-		}),
+// workerCards returns a card for each known worker, and for each one that is known only by its pause.
+func workerCards(workers []ops.NamedWorker, pauses []ops.DestinationPause) (cards []workerCard) {
+	workers = slices.Clone(workers)
+	for _, p := range pauses {
+		if p.WorkerOnly && !slices.ContainsFunc(workers, func(w ops.NamedWorker) bool { return w.Name == p.Destination }) {
+			workers = append(workers, ops.NamedWorker{Name: p.Destination})
+		}
 	}
-	card.Partly = card.Queue != nil && slices.Contains(card.Queue.Scope.Unpaused, w.Name)
-	return card
+	for _, w := range workers {
+		card := workerCard{NamedWorker: w, Own: pauseNamed(pauses, w.Name)}
+		card.Wider = findPause(pauses, func(p ops.DestinationPause) bool {
+			return p.Destination != w.Name && slices.Contains(p.Scope.Workers, w.Name)
+		})
+		card.Partly = card.Wider != nil && slices.Contains(card.Wider.Scope.Unpaused, w.Name)
+		cards = append(cards, card)
+	}
+	return cards
+}
+
+// pauseNamed returns nil if the name is not paused.
+func pauseNamed(pauses []ops.DestinationPause, name string) *ops.DestinationPause {
+	return findPause(pauses, func(p ops.DestinationPause) bool { return p.Destination == name })
 }
 
 func loadDestinations(ctx context.Context, v *view) (p destinationsPage, _ error) {
@@ -189,23 +201,25 @@ func loadDestinations(ctx context.Context, v *view) (p destinationsPage, _ error
 		p.addWorkers(workers, pauses)
 	}
 	for i, pause := range pauses {
-		if !p.hasBacklog(pause.Destination) && !p.hasWorker(pause.Destination) {
+		onSharedCard := pause.Destination == ops.AllWorkers && p.Shared
+		if !onSharedCard && !p.hasBacklog(pause.Destination) && !p.hasWorker(pause.Destination) {
 			p.Destinations = append(p.Destinations, destination{DestinationStatus: ops.DestinationStatus{Name: pause.Destination}, Pause: &pauses[i], OnlyPause: true})
 		}
 	}
 	return p, cmp.Or(err, withoutOpsTables(pausesErr))
 }
 
+// addWorkers completes the page of a task table. The backlog's card stands for a worker only if that is the
+// only known one, and has the queue's name. If no worker is known, there can be any number of them.
 func (p *destinationsPage) addWorkers(workers []ops.NamedWorker, pauses []ops.DestinationPause) {
-	if len(workers) == 1 && p.hasBacklog(workers[0].Name) {
+	p.AllPause = pauseNamed(pauses, ops.AllWorkers)
+	if len(workers) == 1 && p.hasBacklog(workers[0].Name) && p.AllPause == nil {
 		return
 	}
-	for _, w := range workers {
-		p.Workers = append(p.Workers, newWorkerCard(w, pauses))
-	}
-	if len(p.Destinations) > 0 && !p.hasWorker(p.Destinations[0].Name) {
-		p.PausesAll = true
-		p.QueuePause = findPause(pauses, func(pause ops.DestinationPause) bool { return p.hasBacklog(pause.Destination) })
+	p.Workers = workerCards(workers, pauses)
+	p.Shared = len(p.Destinations) > 0
+	if p.Shared && !p.hasWorker(p.Destinations[0].Name) {
+		p.QueuePause = pauseNamed(pauses, p.Destinations[0].Name)
 	}
 }
 
@@ -224,11 +238,34 @@ func describePause(ctx context.Context, v *view, p *prompt) error {
 	}
 	name := v.Param("subject")
 	scope, _ := v.service.ScopeOfPause(ctx, name) // a pause must be possible without the reports
-	if len(scope.Workers) > 0 && !slices.Equal(scope.Workers, []string{name}) {
+	if name == ops.AllWorkers {
+		p.Effect = "No worker starts another task until you resume all workers. Running tasks finish, and processes that do not confirm the pause are named."
+	} else if len(scope.Workers) > 0 && !slices.Equal(scope.Workers, []string{name}) {
 		p.Warnings = append(p.Warnings, "This is the name of the queue, so the pause covers these workers: "+strings.Join(scope.Workers, ", ")+".")
 	}
 	if len(scope.Unpaused) > 0 {
 		p.Effect += " It does not stop " + strings.Join(scope.Unpaused, ", ") + "."
 	}
 	return nil
+}
+
+// reportResume names the pauses of tasks that are still in effect after a resume.
+func reportResume(v *view, n *notice) {
+	page, _ := v.Data.(destinationsPage)
+	var paused []string
+	if page.AllPause != nil {
+		paused = append(paused, "all workers")
+	}
+	if page.QueuePause != nil {
+		paused = append(paused, "the queue "+page.QueuePause.Destination)
+	}
+	for _, w := range page.Workers {
+		if w.Own != nil {
+			paused = append(paused, "worker "+w.Name)
+		}
+	}
+	if len(paused) > 0 {
+		n.Lines = []string{"That pause has ended."}
+		n.warn("Still paused: " + strings.Join(paused, ", ") + ".")
+	}
 }

@@ -145,6 +145,8 @@ type delivery struct {
 	LastError *ops.TraceStep
 	// HasCause reports that the Failures page has the advice for its current error.
 	HasCause bool
+	// Workers names the workers that run a task's type, if they are known.
+	Workers string
 }
 
 func loadEvent(ctx context.Context, v *view) ([]event, error) {
@@ -172,7 +174,11 @@ func loadEvent(ctx context.Context, v *view) ([]event, error) {
 		}
 		for _, x := range explained.Explanations {
 			if x.Event.Row == e.Row {
-				e.Deliveries = append(e.Deliveries, newDelivery(x, e.Trace))
+				d := newDelivery(x, e.Trace)
+				if v.Tasks {
+					d.Workers = workersOfType(ctx, v, e.Type)
+				}
+				e.Deliveries = append(e.Deliveries, d)
 			}
 		}
 		e.Notes = slices.Concat(details.notes, explained.Notes, e.Trace.Notes)

@@ -19,6 +19,8 @@ type relaysPage struct {
 	ops.SourceStatus
 	Workers []ops.Worker
 	Types   []taskType
+	// Named has the workers of all processes by name, with their pauses.
+	Named []workerCard
 	// WorkersProblem does not hide the relays, because a role may lack the privileges for tasks.
 	WorkersProblem *web.Problem
 	// ShowRelays is false if the source is used only for tasks.
@@ -39,9 +41,36 @@ func loadRelays(ctx context.Context, v *view) (p relaysPage, err error) {
 		if p.Workers, p.Types, workersErr = loadWorkers(ctx, v); workersErr != nil {
 			p.WorkersProblem = v.Site.Problem(workersErr)
 		}
+		p.Named = loadNamedWorkers(ctx, v)
 	}
 	p.ShowRelays = !v.Tasks && (len(p.Workers) == 0 || len(p.Relays) > 0 || len(p.Destinations) > 0)
 	return p, err
+}
+
+// loadNamedWorkers returns the workers that it can read. loadWorkers reports an error of the same tables.
+func loadNamedWorkers(ctx context.Context, v *view) []workerCard {
+	s, err := v.Site.Service(ctx, v.Source, true)
+	if err != nil {
+		return nil
+	}
+	pauses, err := web.CachedFunc(ctx, s, "pauses", s.PausedDestinations)
+	if err != nil { // a paused worker would appear to be active
+		return nil
+	}
+	workers, _ := web.CachedFunc(ctx, s, "named workers", s.NamedWorkers)
+	return workerCards(workers, pauses)
+}
+
+// workersOfType returns the names of the known workers that run a task type, separated by commas.
+func workersOfType(ctx context.Context, v *view, taskType string) string {
+	workers, _ := web.CachedFunc(ctx, v.service, "named workers", v.service.NamedWorkers) // the names are optional
+	var names []string
+	for _, w := range workers {
+		if len(w.Types) == 0 || slices.Contains(w.Types, taskType) {
+			names = append(names, w.Name)
+		}
+	}
+	return strings.Join(names, ", ")
 }
 
 func loadWorkers(ctx context.Context, v *view) ([]ops.Worker, []taskType, error) {
