@@ -12,7 +12,7 @@ const worker = await start({
   database: process.env.DATABASE_URL,
   handlers,
   concurrency: 4,
-  retryDelayMs: Number(process.env.RETRY_DELAY_MS ?? 30_000),
+  retryDelayMs: process.env.RETRY_DELAY_MS ? Number(process.env.RETRY_DELAY_MS) : undefined,
   createTables: true,
   backgroundStart: true,
 }).catch((error: unknown) => {

@@ -36,9 +36,12 @@ export interface StartOptions<Tasks = AnyTasks, Events = AnyEvents> extends Pick
   cost?: { rate: string; estimate: number } | undefined;
   /** The number of attempts after which a task fails. `withMaxAttempts` sets it for one handler. Default: 5. */
   maxAttempts?: number | undefined;
-  /** The wait after a failed attempt, or after a deferral without a delay. Default: 30 seconds. */
+  /**
+   * The wait after a failed attempt, or after a deferral without a delay. Default: 30 seconds. If none of `maxAttempts`,
+   * `retryDelayMs` and `backoff` is set, failed attempts in `outbox_tasks` wait 30 seconds, and 2, 8 and 30 minutes.
+   */
   retryDelayMs?: number | undefined;
-  /** Doubles the wait after each failed attempt, from `baseMs` (default: `retryDelayMs`) to `capMs` (default: one hour). Default: a constant wait. */
+  /** Doubles the wait after each failed attempt, from `baseMs` (default: `retryDelayMs`) to `capMs` (default: one hour). Default: see `retryDelayMs`. */
   backoff?: { baseMs?: number | undefined; capMs?: number | undefined } | undefined;
   /** The time limit of an attempt. Default: one hour. */
   timeoutMs?: number | undefined;

@@ -58,6 +58,8 @@ def run(
     shared_concurrency is how many tasks all instances together run at once. cost limits what they use, as in
     {"rate": "200000/m", "estimate": 1500}; see TaskRequest.report_cost.
     A failed attempt is repeated after retry_delay. With backoff, as in {"base": 1, "cap": 600}, the delay doubles.
+    If none of max_attempts, retry_delay and backoff is set, the delays in outbox_tasks are 30 seconds, and 2, 8 and
+    30 minutes.
 
     The start waits up to 25 seconds for an unreachable database. With background_start, the block is entered at once
     instead, and the child keeps trying. Later failures are logged as errors.
