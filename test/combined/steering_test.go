@@ -66,6 +66,10 @@ func TestTaskSteering(t *testing.T) {
 					t.Errorf("the report omits the schedule or its pause:\n%s", report)
 				}
 			}
+			awaitPause(t, func() string { return s.remote(access.Operator, "pause", "--all-workers").want(t, 0) })
+			if out := s.run(grants.Operator, "resume", "--all-workers"); !strings.Contains(out, "every worker resumed") {
+				t.Errorf("the pause of all workers has not ended:\n%s", out)
+			}
 		})
 	}
 }
