@@ -74,7 +74,7 @@ func newWorkerProcess(r *pauses.Report, samples *processReports, queue string) w
 	for _, l := range r.Limits {
 		name := names[l.Type]
 		x := instance{TaskLimits: l, state: states[name], name: name, owner: "worker " + cmp.Or(name, unnamed)}
-		x.paused = r.Applied[name] != 0 || r.Applied[queue] != 0 && !namesWorker
+		x.paused = r.PausesAll() || r.Applied[name] != 0 || r.Applied[queue] != 0 && !namesWorker
 		p.types[l.Type] = x
 	}
 	return p

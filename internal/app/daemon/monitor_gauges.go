@@ -50,7 +50,7 @@ func newServiceGauges(base *databaseGauges) *serviceGauges {
 		oldestPublishing:  gauge("oldest_publishing_timestamp_seconds", "Creation or replay time of the oldest PUBLISHING event, or 0 without one.", "destination"),
 		partitionsEnd:     gauge("next_partition_timestamp_seconds", "Time from which new events need a partition that does not exist. Only for adopted tables that are partitioned by creation time."),
 		clockSkew:         gauge("clock_skew_seconds", "How far the database's clock is ahead of this relay's. Negative if it is behind."),
-		paused:            gauge("destination_paused", "1 if an operator has paused the destination, the worker or all workers, otherwise 0.", "destination"),
+		paused:            gauge("destination_paused", "1 if an operator has paused the destination, the worker or all workers, otherwise 0. The name of a task queue has 1 only if all of its workers are paused.", "destination"),
 		remaining:         gauge("bulk_operation_remaining", "Events that unfinished bulk operations have yet to process.", "verb"),
 		failingSchedules:  gauge("failing_schedules", "Recurring tasks that cannot be enqueued, or are more than a minute overdue. It omits those that are paused or off."),
 		skippingSchedules: gauge("skipping_schedules", "Recurring tasks that have skipped an occurrence because of a task that is still unfinished."),
@@ -123,7 +123,11 @@ func (g *serviceGauges) addPauses(ctx context.Context, s *gaugeSnapshot, service
 		}
 	}
 	for _, name := range names {
-		covers := func(p ops.DestinationPause) bool { return p.Destination == name || p.Destination == ops.AllWorkers }
+		// Alerts ignore the backlog of a paused name, and a queue's backlog includes that of every worker.
+		hasBacklog := slices.ContainsFunc(status.Destinations, func(d store.DestinationStatus) bool { return d.Name == name })
+		covers := func(p ops.DestinationPause) bool {
+			return (p.Destination == name || p.Destination == ops.AllWorkers) && (!hasBacklog || len(p.Scope.Unpaused) == 0)
+		}
 		s.add(g.paused, boolValue(slices.ContainsFunc(pauses, covers)), name)
 	}
 	return nil
