@@ -104,7 +104,7 @@ func TestCrashedAndInterruptedTasksKeepTheirSharedSlots(t *testing.T) {
 		db.expireClaims(t)
 		claimed, _ = expectLimited(t, q, p, "1", "")
 		noError(t, q.End(t.Context(), claimed[0], store.Outcome{State: store.Published, Attempts: 2}))
-		if _, wait := expectLimited(t, q, p, "", ""); wait == 0 {
+		if _, wait := expectLimited(t, q, p, "", store.WaitPriority); wait == 0 {
 			t.Error("the lower type has not yielded the free slot")
 		}
 		p.YieldTo[0].Rates = []store.Rate{{Name: "high", Every: time.Hour}}

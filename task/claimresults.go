@@ -133,23 +133,25 @@ func (q request) reason(result store.TakeResult) Wait {
 	return q.plan.room.wait
 }
 
-// noteOtherKinds passes the effects of a claim with tasks to the kinds that it did not serve. They
-// wait for the same rate of the worker, and those with a lower priority wait while the claims are full.
+// noteOtherKinds follows a claim with tasks. If it has reached a limit of the worker, that is also the reason of the
+// kinds with a lower priority, which the round has not asked. A rate of the worker delays the tasks of all kinds.
 func (r *round) noteOtherKinds(requests []request, results []store.TakeResult) {
-	var workerRate Wait
-	var full bool
+	var reached Wait
 	for i, q := range requests {
-		if len(results[i].Tasks) > 0 && !q.delayedBy.OfType {
-			workerRate = cmp.Or(workerRate, q.delayedBy)
+		if len(results[i].Tasks) > 0 && !q.wait.OfType {
+			reached = cmp.Or(reached, q.wait)
 		}
-		full = full || results[i].Wait.Reason != "" && q.wait.Reason != "" && !q.wait.OfType
 	}
 	for _, k := range r.kinds {
-		if workerRate.Reason != "" && !k.ofFailures && !k.delayedBy.OfType {
-			k.delayedBy = workerRate
+		exempt := k.ofFailures && reached.Reason != store.WaitConcurrency || reached.Reason == store.WaitCost && !k.charged()
+		if reached.Reason == "" || exempt {
+			continue
 		}
-		if full && k.Priority < requests[0].Priority {
-			k.wait = Wait{Reason: store.WaitPriority}
+		if isRate(reached.Reason) && !k.delayedBy.OfType {
+			k.delayedBy = reached
+		}
+		if k.Priority < requests[0].Priority {
+			k.wait = reached
 		}
 	}
 }
