@@ -138,7 +138,7 @@ func (d *database) nativeQueue(name string, start func(handle func()) (stop func
 			}
 			group := `''`
 			if d.groups > 0 {
-				group = fmt.Sprintf(`concat('g', floor(i / %d) %% %d)`, d.types, d.groups)
+				group = fmt.Sprintf(`concat('g', mod(cast(floor(i / %d) as decimal), %d))`, d.types, d.groups)
 			}
 			d.exec(fmt.Sprintf(`insert into outbox_tasks (task_type, group_key, payload)
 				select case i %% %[1]d when 0 then 'job' else concat('job', i %% %[1]d) end, %[2]s, '{"n": 1}' from %[3]s`, d.types, group, d.series(n)))

@@ -62,12 +62,9 @@ func forbidSorting(t *state.Tx, m *mapping.Mapping) error {
 // prefetch sends the queries that next will probably need after the promotion.
 func (f *fairFinder) prefetch(t *claimTx, allowed filter, n int) {
 	t.predicted[allowed.onlyType] = true
-	if f.recoversFirst(allowed) { // these queries read all running tasks
-		f.urgent(allowed).prefetch(t, 1)
-	}
 	drained := f.drained.get(allowed.onlyType)
-	if drained {
-		f.finder.expired(allowed).prefetch(t, 1)
+	if drained || f.recoversFirst(allowed) {
+		f.queueExpiredTypes(t)
 	}
 	ofType := func(allowed filter, n int) {
 		n = allowed.limit(allowed.onlyType, n)
@@ -87,7 +84,7 @@ func (f *fairFinder) prefetch(t *claimTx, allowed filter, n int) {
 // prefetchDue sends the queries of anyDue.
 func (f *fairFinder) prefetchDue(t *claimTx, allowed filter) {
 	f.index.of(t, allowed).highestPriority(math.MaxInt16).prefetch(t, 1)
-	f.finder.expired(allowed).prefetch(t, 1)
+	f.queueExpiredTypes(t)
 }
 
 // anyDue reports whether a type has a ready task or an expired claim, regardless of its limits.
@@ -97,8 +94,7 @@ func (f *fairFinder) anyDue(t *claimTx, allowed filter) (bool, error) {
 	if err != nil || len(ready) > 0 || t.promoted == maxBatch {
 		return true, err
 	}
-	expired, err := f.finder.expired(allowed).first(t, 1)
-	return len(expired) > 0, err
+	return f.queueExpiredTypes(t).include(t, allowed.onlyType)
 }
 
 // next is like finder.next. No turn ends until claimed is called.
@@ -109,13 +105,13 @@ func (f *fairFinder) next(t *claimTx, allowed filter, n int) (s selection, err e
 	delete(t.predicted, allowed.onlyType)
 	recoversFirst := f.recoversFirst(allowed)
 	if recoversFirst {
-		s, err = f.lockExpired(t, allowed, f.urgent(allowed))
+		s, err = f.lockExpired(t, allowed, f.urgent)
 	}
 	if err == nil && len(s.keys) == 0 && !allowed.onlyRecovery {
 		s, err = f.lockReady(t, allowed, n)
 	}
 	if err == nil && len(s.keys) == 0 && (!recoversFirst || allowed.keepsSlots) {
-		s, err = f.lockExpired(t, allowed, f.finder.expired(allowed))
+		s, err = f.lockExpired(t, allowed, f.finder.expired)
 	}
 	s.again = t.promoted == maxBatch
 	f.drained.set(allowed.onlyType, len(s.keys) == 0)
@@ -140,9 +136,13 @@ func (f *fairFinder) urgent(allowed filter) lookup[mapping.SortKey] {
 	return f.finder.locking(r)
 }
 
-// lockExpired locks the first of some expired claims.
-func (f *fairFinder) lockExpired(t *claimTx, allowed filter, claims lookup[mapping.SortKey]) (selection, error) {
-	expired, err := claims.first(t, 1)
+// lockExpired locks the first of the expired claims that a query selects.
+func (f *fairFinder) lockExpired(t *claimTx, allowed filter, claims func(filter) lookup[mapping.SortKey]) (selection, error) {
+	var expired []mapping.SortKey
+	possible, err := f.queueExpiredTypes(t).include(t, allowed.onlyType)
+	if possible && err == nil {
+		expired, err = claims(allowed).first(t, 1)
+	}
 	if err == nil && len(expired) == 0 {
 		f.recovered.set(allowed.onlyType, time.Now())
 	}

@@ -2,10 +2,12 @@ package tasks
 
 import (
 	"context"
+	"database/sql"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/sqldb"
 	"github.com/outrider-dev/outrider/internal/sqldb/dbserver"
 	"github.com/outrider-dev/outrider/store"
@@ -23,6 +25,9 @@ func (c *claimer) Forecast(ctx context.Context, claims []store.TypeParams, withi
 	}
 	forecast, finder := map[string]bool{}, c.finder.after(within)
 	claims = slices.DeleteFunc(slices.Clone(claims), c.surveys) // Take asks the survey instead
+	if len(claims) > 1 && c.o.NativeTasks && c.o.Kind() == outrider.Postgres && !slices.ContainsFunc(claims, hasAnyType) {
+		return c.forecastByJoin(ctx, finder, claims)
+	}
 	for types := range slices.Chunk(claims, typesPerForecast) {
 		var readOnly bool
 		var args []any
@@ -43,6 +48,35 @@ func (c *claimer) Forecast(ctx context.Context, claims []store.TypeParams, withi
 		for i, p := range types {
 			forecast[p.Type] = due[i]
 		}
+	}
+	return forecast
+}
+
+func hasAnyType(p store.TypeParams) bool { return p.Type == "" }
+
+// forecastByJoin is Forecast for several types on PostgreSQL, which is slow to plan a subquery for each
+// of them. It also reads the running tasks only once; see expiredTypes.
+func (c *claimer) forecastByJoin(ctx context.Context, f *finder, types []store.TypeParams) map[string]bool {
+	names := make([]string, len(types))
+	for i, p := range types {
+		names[i] = p.Type
+	}
+	var searches string
+	ofType := filter{onlyType: names[0]}
+	for _, r := range append(f.fresh(ofType), f.retries(ofType)...) {
+		searches += `(select true from ` + replacePlaceholders(f.inOrder(r), []string{`listed.name`}) + ` limit 1), `
+	}
+	expired := `listed.name = any(array(select task_type from ` + f.m.ByDue + ` where ` + f.expiredRange(filter{}).where + `))`
+	forecast := map[string]bool{}
+	err := c.o.DB.Rows(dbserver.Trust(ctx, dbserver.TrustWhileIdle), func(rows *sql.Rows) error {
+		var name string
+		var due bool
+		err := rows.Scan(&name, &due)
+		forecast[name] = due
+		return err
+	}, `select listed.name, coalesce(`+searches+expired+`) from unnest((select ?::text[])) listed (name) where not `+sqldb.ReadOnlyExpression(c.o.Kind()), names)
+	if err != nil {
+		return nil
 	}
 	return forecast
 }

@@ -26,19 +26,18 @@ func (groupLock) narrow(*claimTx, *allowance) error { return nil }
 type groupSlots struct {
 	groupLock
 	limit   int
-	tasks   runningTasks
-	counted *result[runningTask]
+	counted runningTasks
 	running map[string]int
 }
 
 // queueCount locks the groups of the type, and then counts their running tasks.
 func (l *groupSlots) queueCount(t *claimTx) {
 	l.queue(t)
-	l.counted = l.tasks.queue(t)
+	l.counted = queueRunning(t, []string{l.name})
 }
 
 func (l *groupSlots) read(t *claimTx) error {
-	tasks, err := l.tasks.read(t, l.counted)
+	tasks, err := l.counted.read(t)
 	if err != nil {
 		return err
 	}

@@ -89,7 +89,7 @@ func (s *sharedLimits) lock(t *claimTx, p store.TypeParams) *claimLimits {
 		c.all = append(c.all, c.groups.rate)
 	}
 	if p.GroupLimit > 0 {
-		c.groups.slots = &groupSlots{groupLock: groups, limit: p.GroupLimit, tasks: runningTasks{s, []string{p.Type}, true}}
+		c.groups.slots = &groupSlots{groupLock: groups, limit: p.GroupLimit}
 		c.all = append(c.all, c.groups.slots)
 	}
 	for _, l := range p.Concurrency {

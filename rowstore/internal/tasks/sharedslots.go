@@ -1,8 +1,6 @@
 package tasks
 
 import (
-	"database/sql"
-	"math"
 	"slices"
 	"sync"
 	"time"
@@ -60,8 +58,8 @@ func (l *sharedSlots) reserve(t *claimTx, claims []*claim, _ []int64) error {
 // slotCount is the use of one limit on slots. The types of a claim share it.
 type slotCount struct {
 	store.TaskConcurrency
-	tasks   runningTasks
-	running *result[runningTask]
+	shared  *sharedLimits
+	running runningTasks
 
 	counted bool
 	free    int
@@ -79,8 +77,7 @@ func (s *sharedLimits) queueCount(t *claimTx, l store.TaskConcurrency, locked bo
 		locked       bool
 	}
 	return sharedIn(t, key{l.Name, len(l.Types), l.Limit, locked}, func() *slotCount {
-		tasks := runningTasks{s, l.Types, false}
-		return &slotCount{TaskConcurrency: l, tasks: tasks, running: tasks.queue(t)}
+		return &slotCount{TaskConcurrency: l, shared: s, running: queueRunning(t, l.Types)}
 	})
 }
 
@@ -90,13 +87,13 @@ func (c *slotCount) count(t *claimTx) error {
 		return err
 	}
 	c.counted = true
-	running, err := c.tasks.read(t, c.running)
+	running, err := c.running.read(t)
 	if err == nil && len(running) >= c.Limit {
-		err = c.tasks.freed.refresh(t, c.tasks.o)
+		err = c.shared.freed.refresh(t, c.shared.o)
 	}
-	running = slices.DeleteFunc(running, c.tasks.freed.has)
+	running = slices.DeleteFunc(running, c.shared.freed.has)
 	c.free = c.Limit - len(running)
-	c.tasks.filled.set(c.Name, c.free <= 0)
+	c.shared.filled.set(c.Name, c.free <= 0)
 	live := slices.DeleteFunc(running, func(task runningTask) bool { return task.expired })
 	c.full = len(live) >= c.Limit
 	return err
@@ -145,59 +142,4 @@ func (f *freedSlots) has(task runningTask) bool {
 	defer f.mu.Unlock()
 	fence, _ := cutReplaced(task.fence.String)
 	return f.fences[task.id] == hashFence(fence)
-}
-
-// runningTasks selects the tasks that occupy the slots of a limit. Lock the limit first. In outbox_tasks, a task whose
-// claim has expired keeps its slot, and passes it to the claim that recovers it. An adopted table may never recover it.
-type runningTasks struct {
-	*sharedLimits
-	types      []string // empty: all
-	withGroups bool
-}
-
-type runningTask struct {
-	id      mapping.SortKey // see mapping.Keys.IDKey
-	group   string
-	fence   sql.NullString
-	expired bool
-}
-
-func (r runningTasks) lookup() lookup[runningTask] {
-	m, group := r.o.Mapping, `''`
-	if r.withGroups {
-		group = `group_key`
-	}
-	where, args := ofTypes(m, r.types)
-	expired := m.Times.Compare(m.ClaimedAt, `<=`, -m.StuckAfter)
-	if !m.NativeTasks {
-		where += m.Where.Owned + ` and not (` + expired + `)`
-	}
-	var task runningTask
-	scanner := m.Keys.Scanner()
-	dest := scanner.Dest(&task.group, &task.fence, &task.expired)
-	return lookup[runningTask]{query: `select ` + m.Keys.Columns() + `, ` + group + `, ` + ownership{m: m}.fence() + `, case when ` + expired + ` then 1 else 0 end
-		from ` + m.ByStatus + ` where ` + claimedRange(m, m.Where) + where + ` limit ?`, args: args,
-		scan: func(row mapping.RowScanner) (runningTask, error) {
-			err := row.Scan(dest...)
-			task.id = m.Keys.IDKey(scanner.Key())
-			return task, err
-		}}
-}
-
-// queue sends the query with the next round trip.
-func (r runningTasks) queue(t *claimTx) *result[runningTask] {
-	return r.lookup().queue(t, math.MaxInt32)
-}
-
-// read returns the result of queue, without the isolated tasks and the successes that the transaction has written.
-func (r runningTasks) read(t *claimTx, running *result[runningTask]) ([]runningTask, error) {
-	err := running.wait(t)
-	ended := sharedIn(t, "ended tasks", func() *map[mapping.SortKey]bool {
-		ended := map[mapping.SortKey]bool{}
-		for _, key := range append(keysOf(t.recorded), t.isolated...) {
-			ended[r.o.Keys.IDKey(key)] = true
-		}
-		return &ended
-	})
-	return slices.DeleteFunc(running.rows, func(task runningTask) bool { return (*ended)[task.id] }), err
 }
