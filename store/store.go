@@ -433,11 +433,11 @@ type Outcome struct {
 	// Unanswered, for a task, reports that the run has ended without the answer of its handler, which may still be running.
 	Unanswered bool
 	// KeepSlot, if positive, reports that a handler of the task may still be running. If that run was
-	// interrupted, the task keeps its slot under TakeParams.GroupLimit and Concurrency: it stays claimed, and is soon
+	// interrupted, the task keeps its slot under TypeParams.GroupLimit and Concurrency: it stays claimed, and is soon
 	// claimed again. Once outcomes without Interrupted have done so for this long, it loses the slot.
 	KeepSlot time.Duration
 	// Unstarted, for a task, reports that the claim has started no handler. A store can then
-	// return its share of TakeParams.Rates and GroupEvery.
+	// return its share of TypeParams.Rates and GroupEvery.
 	Unstarted bool
 	// Cost, for a task, is what its handler has reported with task.ReportCost or the header Outrider-Cost. Stores ignore it.
 	Cost float64

@@ -59,7 +59,7 @@ type Tasks interface {
 	// another error it may be called again.
 	End(ctx context.Context, t *Task, o Outcome) error
 
-	// AdjustCost moves the next start under a TakeParams.Cost: later if by is positive, and otherwise earlier.
+	// AdjustCost moves the next start under a TypeParams.Cost: later if by is positive, and otherwise earlier.
 	// It can wait for a lock. After an error, the adjustment may have been applied.
 	AdjustCost(ctx context.Context, name string, by time.Duration) error
 

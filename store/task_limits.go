@@ -3,7 +3,7 @@ package store
 import "time"
 
 const (
-	// MaxCostDebt is how far the charges and reports of TakeParams.Cost can delay the next start.
+	// MaxCostDebt is how far the charges and reports of TypeParams.Cost can delay the next start.
 	MaxCostDebt = time.Hour
 	// MinCostDebt is the shortest delay by reports that the retry of a waiting task ends.
 	MinCostDebt = 5 * time.Second

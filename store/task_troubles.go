@@ -30,7 +30,7 @@ type TaskTrouble struct {
 	Age time.Duration
 	// Error is the database's latest error, if there is one. It can quote the row.
 	Error string
-	// SlotFreed reports that the task no longer counts toward TakeParams.Concurrency or the worker's own slots.
+	// SlotFreed reports that the task no longer counts toward TypeParams.Concurrency or the worker's own slots.
 	SlotFreed bool
 	// Row, Type and Worker are set by the store.
 	Row, Type, Worker string

@@ -37,15 +37,16 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// Handler does a task. nil: it is done, whether there was anything to do or not; Result keeps
-// which. An error costs an attempt, and the task is tried again after a rest; see Reject,
-// RetryAfter, Snooze, Throttle and HoldType for others. ctx ends when the task has had its time, when it
-// is not this worker's any more, when it is canceled (see ErrCanceled), and when the worker is to stop.
+// Handler runs one attempt of a task. If it returns nil, the task is complete; see also Result. An error uses an
+// attempt, and the task is retried after a delay. Reject, RetryAfter, Snooze, Throttle and HoldType request other outcomes.
+//
+// ctx ends at the task's timeout, when the worker has lost its claim, when the task is canceled (see ErrCanceled),
+// and when Config.Grace has passed during a shutdown.
 type Handler func(ctx context.Context, t *store.Task) error
 
-// Type says how tasks of one type are done.
+// Type has the handler and the limits for the tasks of one type.
 type Type struct {
-	// Do does one. Needed.
+	// Do is called for each attempt of a task. It is required.
 	Do Handler
 
 	// OnFailed runs after a task of this type has become FAILED, for any cause but a cancellation. It runs as a task of its
@@ -54,10 +55,10 @@ type Type struct {
 	// It requires the table outbox_tasks. Default: none.
 	OnFailed Handler
 
-	// Priority has a type go before those with a lower one. Those with the same take turns.
+	// Priority decides which type gets a free slot: a higher one goes first. Types with the same priority take turns.
 	Priority int
 
-	// Concurrency is how many the worker does at once at most. Default: as many as of all.
+	// Concurrency is the most tasks of this type that the worker runs at once. Default: Config.Concurrency.
 	Concurrency int
 
 	// GroupConcurrency is how many tasks of one group run at once, across all workers, which must
@@ -71,39 +72,38 @@ type Type struct {
 	// SharedConcurrency is how many tasks run at once, across all workers, which must agree on it. 0: any number.
 	SharedConcurrency int
 
-	// SharedRate is how many may begin in a second, over all workers. 0: any number.
+	// SharedRate is how many tasks of this type start in a second, across all workers. 0: any number.
 	SharedRate float64
 
 	// CostEstimate replaces the estimate of Config.Cost, as in new(400.0). 0 exempts the type from that limit.
 	CostEstimate *float64
 
-	// Timeout is how long one may take. Default: Config.Timeout.
+	// Timeout is how long one attempt may take. Default: Config.Timeout.
 	Timeout time.Duration
 
-	// MaxAttempts is how often one is tried. Default: Config.MaxAttempts.
+	// MaxAttempts is the number of attempts after which a task is marked FAILED. Default: Config.MaxAttempts.
 	MaxAttempts int
 
 	// Schedule makes the worker enqueue a task of this type at each occurrence. Default: none.
 	Schedule Schedule
 }
 
-// Config sets up a Worker.
+// Config has the settings of a Worker. Tasks and either Types or Do are required.
 type Config struct {
-	// Tasks is where they are. Needed.
+	// Tasks is the table from which the worker claims its tasks.
 	Tasks store.Tasks
 
-	// Types are what the worker does, by the tasks' type. Others are left alone.
+	// Types has the handlers, by the name of the task type. The worker leaves the tasks of other types to other workers.
 	Types map[string]Type
 
-	// Do does all tasks, in the place of Types. It is for tables with few types: in others
-	// those of one stand in the way when the next one is looked for.
+	// Do handles the tasks of every type, instead of Types. The types then have no limits of their own.
 	Do Handler
 
 	// WrapHandler is applied once to each handler, for example to add logging or outriderotel.ContinueTrace.
 	// Its result must pass on the context that it gets, or one derived from it. Default: none.
 	WrapHandler func(Handler) Handler
 
-	// Concurrency is how many tasks are done at once. Default: 1.
+	// Concurrency is the number of slots, each of which runs one task at a time. Default: 1.
 	Concurrency int
 
 	// Prefetch is how many claims the worker can hold beyond Concurrency: tasks that wait for a slot, and
@@ -112,16 +112,16 @@ type Config struct {
 	// It skips types with a rate, a cost or a shared limit on concurrency, and cannot be combined with Every. Default: 0.
 	Prefetch int
 
-	// Every is the pause between the end of one task and the beginning of the next in its
-	// place, however many wait. Nothing shortens it. Default: none.
+	// Every is a fixed delay between the end of a task and the next start in its slot. It applies
+	// even with a backlog, and Wake does not shorten it. Default: none.
 	Every time.Duration
 
-	// Rate is how many tasks this worker may begin in a second: 0.5 is one each two seconds.
-	// 0: any number.
+	// Rate is how many tasks this worker starts in a second. For example, 0.5 allows one every two
+	// seconds. 0: any number.
 	Rate float64
 
-	// SharedRate is the same over all workers of the table. They need to agree on it: each
-	// goes by its own.
+	// SharedRate is how many tasks start in a second, across all workers with the same Name. Give them
+	// the same value, because each applies its own. 0: any number.
 	SharedRate float64
 
 	// SharedConcurrency is how many tasks of the worker's types run at once, across all workers, which must
@@ -138,9 +138,9 @@ type Config struct {
 	// On an adopted table without ClaimedBy, the context ends shortly before StuckAfter at the latest.
 	Timeout time.Duration
 
-	// MaxAttempts is how often a task is tried before it is given up until a person has
-	// looked. Default: 5. One whose workers have died as often may have been beside the one that
-	// kills them: it is tried once more, apart from the other tasks of those crashes.
+	// MaxAttempts is the number of attempts after which a task is marked FAILED, and waits for an operator.
+	// If its worker crashes during the last attempt, another task may have caused that. The task
+	// therefore gets one more attempt, apart from the other tasks of those crashes. Default: 5.
 	MaxAttempts int
 
 	// Backoff increases the delay after each failed attempt. Default: the constant retry delay of Tasks.
@@ -173,14 +173,14 @@ type Config struct {
 	// start sooner; see also Wake. Default: 250 ms.
 	Poll time.Duration
 
-	// Keep is for how long tasks stay in the table when they are done. Default: for ever,
-	// as a table needs that others read. Unique keys that hold for as long go with them.
+	// Keep is how long finished tasks stay in the table. Deleting a task also frees a unique key that
+	// outlasts its completion. Default: they are never deleted.
 	Keep time.Duration
 
-	// Ended is told of each try, and how long it took. It may be called from several goroutines.
+	// Ended, if set, is called with the outcome and the duration of each attempt. It can be called concurrently.
 	Ended func(t *store.Task, o store.Outcome, took time.Duration)
 
-	// Logger gets what people should know. Default: slog.Default().
+	// Logger receives failures and warnings. Default: slog.Default().
 	Logger *slog.Logger
 }
 

@@ -1,5 +1,5 @@
 // Package tasks treats the rows of a table as a queue of slow tasks. Workers claim them in
-// short transactions, and hold no lock or connection while a task runs. claim.go claims the tasks that
+// short transactions, and hold no lock or connection while a task runs. claimrun.go claims the tasks that
 // fair.go selects in outbox_tasks, or find.go in an adopted table. renew.go extends claims, and
 // settle.go ends them with the statements of outcome.go. Concurrent renewals and outcomes share
 // transactions; see combiner.go.

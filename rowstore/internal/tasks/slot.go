@@ -14,7 +14,7 @@ import (
 // Its claimed_by is then interruptedOwner, followed by groupSlot.until.
 const interruptedOwner = "outrider-interrupted-"
 
-// groupSlot is a claim's share of a group's limit, and of store.TakeParams.Concurrency.
+// groupSlot is a claim's share of a group's limit, and of store.TypeParams.Concurrency.
 type groupSlot struct {
 	limited   bool  // such a limit applies to the task
 	recovered bool  // an earlier handler may still be running
