@@ -164,6 +164,15 @@ func (a *advance) claim() (*store.Claim, error) {
 	return f.claim, nil
 }
 
+// eventsAfterSnapshot is a FROM item, e, with the committed events that are not visible in the snapshot $3.
+// It has up to $4 events for each range of transactions.
+const eventsAfterSnapshot = `(select pg_snapshot_xmax($3::pg_snapshot), pg_snapshot_xmax(pg_current_snapshot())
+			union all
+			select t, t from pg_snapshot_xip($3::pg_snapshot) t where pg_visible_in_snapshot(t, pg_current_snapshot())) x(first, last)
+		cross join lateral (
+			select * from outbox_events where tx_id >= x.first and tx_id <= x.last and pg_visible_in_snapshot(tx_id, pg_current_snapshot())
+			order by tx_id, id limit $4) e`
+
 // steadySQL returns the events after the snapshot $3, if they are at most $5 with $2 bytes, and
 // all lanes together have fewer than $4. It then sets outrider.page to their page, with the number $6.
 // The size of a row is at least its Record.Size.
@@ -171,12 +180,7 @@ func steadySQL(columns string) string {
 	return `
 	with new as materialized (
 		select ` + columns + `, ` + inLanes + ` as own
-		from (select pg_snapshot_xmax($3::pg_snapshot), pg_snapshot_xmax(pg_current_snapshot())
-			union all
-			select t, t from pg_snapshot_xip($3::pg_snapshot) t where pg_visible_in_snapshot(t, pg_current_snapshot())) x(first, last)
-		cross join lateral (
-			select * from outbox_events where tx_id >= x.first and tx_id <= x.last and pg_visible_in_snapshot(tx_id, pg_current_snapshot())
-			order by tx_id, id limit $4) e
+		from ` + eventsAfterSnapshot + `
 		limit $4)
 	select * from new where own and (
 		select set_config('outrider.page', case

@@ -41,7 +41,7 @@ func TestCommitDetector(t *testing.T) {
 // The first insert does not change last_value, and a running writer can be beyond the snapshot's xmax.
 func TestWriterStateCoversAnOpenWriter(t *testing.T) {
 	s := openStore(t)
-	before, err := s.writerState(t.Context())
+	before, err := s.writerState(t.Context(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +55,7 @@ func TestWriterStateCoversAnOpenWriter(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	open, err := s.writerState(t.Context())
+	open, err := s.writerState(t.Context(), nil)
 	if err != nil || before.lastID != 0 || open.lastID != 1 || open.nextXID <= xid {
 		t.Errorf("before the insert %+v, during transaction %d %+v: %v", before, xid, open, err)
 	}

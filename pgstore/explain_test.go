@@ -67,6 +67,8 @@ func TestPlans(t *testing.T) {
 				{"poll with much waiting", s.sql.fresh, `-1, 4096, '3', 1001, 200000`, 4 * 1001},
 				{"steady claim", s.sql.steady, fmt.Sprintf(`-1, 4096, %s, 5001, 5000, 1`, q(snap)), few},
 				{"steady claim of a backlog", s.sql.steady, fmt.Sprintf(`1, 4096, %s, 1001, 1000, 1`, all), 4 * 1001},
+				{"preview", s.sql.preview, fmt.Sprintf(`-1, -1, %s, 257`, q(snap)), few},
+				{"preview of a backlog", s.sql.preview, fmt.Sprintf(`-1, -1, %s, 257`, all), 4 * 257},
 				{"late rows", s.sql.late, fmt.Sprintf(`-1, 4096, '{%d,%d,%d}', 5001, 200000`, xmax+1, xmax+2, xmax+3), few},
 				{"rows of all lanes", s.sql.many, fmt.Sprintf(`'%d', '{%d}', 200000`, xmax, xmax+1), few},
 				{"rows of few lanes among many", s.sql.fresh, `1, 4096, '3', 1001, 2000`, 4 * 2000},

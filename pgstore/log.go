@@ -17,9 +17,13 @@ type eventLog struct {
 	db          *database
 	fingerprint atomic.Int64 // of partitions that are known to cover all IDs
 	spare       chan []row   // see takeBatch
-	exhausted   atomic.Bool  // a claim has found nothing since the poller's last step
+	exhausted   atomic.Bool  // a claim or a preview has found nothing since the poller's last step
 	// scanLimit is the number of rows that one statement examines at most, including those of other lanes.
 	scanLimit int64
+
+	// A session leaves its next preview in nextPreview. If the poller finds events for it, it moves
+	// that preview to polledPreview, from which the session takes it.
+	nextPreview, polledPreview atomic.Pointer[preview]
 }
 
 func newEventLog(db *database) *eventLog {

@@ -28,6 +28,7 @@ type statements struct {
 	size   string // expression for the bytes of e.payload
 
 	inRanges string // the rows in the id ranges $1, in any lane
+	preview  string // see previewSQL
 
 	// newer and again, with the two lists of keyLanes as additional parameters
 	newerListed, againListed string
@@ -179,6 +180,8 @@ func newStatements(payload string) statements {
 		byID: `select ` + cols + ` from ` + eventsByID,
 
 		inRanges: `select ` + cols + ` from ` + eventsInRanges,
+
+		preview: previewSQL(cols),
 
 		large: `select id, payload from outbox_events where id = any($1)`,
 	}

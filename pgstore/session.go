@@ -19,6 +19,7 @@ type session struct {
 	member
 	log       *eventLog
 	acquiring sync.Mutex // held by Acquire, until its leases are registered
+	previewed string     // the snapshot of the previous preview; empty before the first
 }
 
 var (

@@ -4,12 +4,14 @@ import (
 	"context"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/outrider-dev/outrider/internal/storekit"
 )
 
 // Watch implements store.Watcher. It polls the ID sequence and the current snapshot, at an
-// interval between BusyPoll and IdlePoll that follows the arrival rate. It reads no table, and
-// ignores transactions that cannot have inserted an event.
+// interval between BusyPoll and IdlePoll that follows the arrival rate. It ignores
+// transactions that cannot have inserted an event, and reads no table except for previews.
 func (s *Store) Watch(ctx context.Context, notify func()) error {
 	p := &poller{db: s.database, log: s.log, notify: notify, pacer: storekit.NewPollPacer(s.cfg.BusyPoll, s.cfg.IdlePoll)}
 	p.poll(ctx)
@@ -71,7 +73,7 @@ func (p *poller) step(ctx context.Context) {
 
 // poll queries the database once. It reports whether the sequence has advanced.
 func (p *poller) poll(ctx context.Context) (advanced bool) {
-	state, err := p.db.writerState(ctx)
+	state, err := p.query(ctx)
 	if p.failed = err != nil; p.failed {
 		p.commits = commitDetector{} // the server may have restarted
 		p.notify()                   // the next claim reports the error
@@ -86,6 +88,25 @@ func (p *poller) poll(ctx context.Context) (advanced bool) {
 		p.steps = steadySteps
 	}
 	return arrivals > 0
+}
+
+// query reads the state of the writers. While events keep arriving, the same round trip also reads
+// the next preview of a session, which then does not delay the claims.
+func (p *poller) query(ctx context.Context) (writerState, error) {
+	p.log.polledPreview.Store(nil) // it would lack the events that this poll announces
+	next := p.log.nextPreview.Load()
+	if next == nil || !p.pacer.Active() {
+		return p.db.writerState(ctx, nil)
+	}
+	polled := *next
+	state, err := p.db.writerState(ctx, &polled)
+	if err != nil || len(polled.Events) > 0 {
+		p.log.nextPreview.CompareAndSwap(next, nil) // no poll repeats it, even if the session has ended
+	}
+	if err == nil && len(polled.Events) > 0 {
+		p.log.polledPreview.Store(&polled)
+	}
+	return state, err
 }
 
 func (p *poller) observe(arrivals int64) {
@@ -106,12 +127,18 @@ const writerStateSQL = `
 		age(pg_snapshot_xmax(pg_current_snapshot())::xid)
 	from outbox_events_id_seq`
 
-func (db *database) writerState(ctx context.Context) (state writerState, err error) {
+// writerState also fills a preview, in a later snapshot, unless that is nil.
+func (db *database) writerState(ctx context.Context, p *preview) (state writerState, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	var text string
 	var unlisted int32
-	if err := db.pool.QueryRow(ctx, writerStateSQL).Scan(&state.lastID, &text, &unlisted); err != nil {
+	var b pgx.Batch
+	b.Queue(writerStateSQL).QueryRow(func(r pgx.Row) error { return r.Scan(&state.lastID, &text, &unlisted) })
+	if p != nil {
+		p.queue(db, &b)
+	}
+	if err := db.pool.SendBatch(ctx, &b).Close(); err != nil {
 		return state, err
 	}
 	state.snap, err = parseSnapshot(text)

@@ -2,6 +2,7 @@ package pgstore_test
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -106,4 +107,36 @@ func TestDoorbell(t *testing.T) {
 	if err == nil || !strings.Contains(outrider.Hint(err), "migrate doorbell on") {
 		t.Errorf("join without the trigger: %v, hint %q", err, outrider.Hint(err))
 	}
+}
+
+// While events arrive, the poll that announces one has also read its preview.
+func TestPollReadsThePreview(t *testing.T) {
+	s, db := open(t, pgstore.Config{})
+	session, err := s.Join(t.Context(), store.JoinParams{TTL: time.Hour, Grace: time.Hour})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer session.Leave(t.Context())
+	previewer := session.(store.Previewer)
+	if _, err := previewer.Preview(t.Context(), 10); err != nil {
+		t.Fatal(err)
+	}
+	announced := rung(t, s)
+	canceled, cancel := context.WithCancel(t.Context())
+	cancel()
+	testkit.Eventually(t, func() error {
+		if _, err := db.Exec(oneEvent); err != nil {
+			t.Fatal(err)
+		}
+		heard(t, announced, "a commit")
+		p, withoutQuery := previewer.Preview(canceled, 10)
+		if withoutQuery != nil {
+			_, err := previewer.Preview(t.Context(), 10)
+			return errors.Join(withoutQuery, err)
+		}
+		if !p.Complete || len(p.Events) == 0 || p.Events[0].Type != "Placed" {
+			t.Errorf("the preview is %+v", p)
+		}
+		return nil
+	})
 }

@@ -58,5 +58,9 @@ func (p *PollPacer) SteadyInterval() (delay time.Duration, steady bool) {
 	return max(p.Interval(), min(2*p.gap, limit)), true
 }
 
+// Active reports whether an event has arrived within the last second. It is then worthwhile
+// for a poll to read the events that it finds.
+func (p *PollPacer) Active() bool { return p.gap > 0 && p.silence < time.Second }
+
 // Silence returns the time since an event arrived.
 func (p *PollPacer) Silence() time.Duration { return p.silence }

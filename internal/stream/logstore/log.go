@@ -30,6 +30,8 @@ type eventLog interface {
 	continuesAfter(ctx context.Context, pos int64) (bool, error)
 	// end returns a position that no committed event exceeds.
 	end(ctx context.Context) (int64, error)
+	// knownEnd is like end, but it need not include events that have no position yet.
+	knownEnd(ctx context.Context) (int64, error)
 	// positionsPerID is the distance between the positions of consecutive row IDs.
 	positionsPerID() int64
 }
@@ -82,5 +84,7 @@ func (l rowIDLog) end(ctx context.Context) (id int64, err error) {
 	err = l.db.row(ctx, []any{&id}, `select coalesce((select seq from sqlite_sequence where name = 'outbox_events'), 0)`)
 	return id, err
 }
+
+func (l rowIDLog) knownEnd(ctx context.Context) (int64, error) { return l.end(ctx) }
 
 func (rowIDLog) positionsPerID() int64 { return 1 }

@@ -194,4 +194,6 @@ func (l *sequencedLog) continuesAfter(ctx context.Context, pos int64) (bool, err
 
 func (l *sequencedLog) end(ctx context.Context) (int64, error) { return l.order.Advance(ctx) }
 
+func (l *sequencedLog) knownEnd(context.Context) (int64, error) { return l.order.View().End, nil }
+
 func (*sequencedLog) positionsPerID() int64 { return 1 << myorder.Shift }

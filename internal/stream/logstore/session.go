@@ -17,6 +17,8 @@ type session struct {
 	// acquiring serializes Acquire. Otherwise one call would take the leases that another has
 	// committed but not yet registered.
 	acquiring sync.Mutex
+	// previewed is the position at which the previous preview ended. It is nil before the first.
+	previewed *int64
 }
 
 var (

@@ -37,6 +37,7 @@ type Store struct {
 	members     members
 	deliveryLog *deliverylog.Table
 	leasePolls  atomic.Bool // see LeasePolls
+	previews    atomic.Bool // see Previews
 }
 
 // New returns the Store of a database. The caller remains responsible for closing the database.

@@ -93,6 +93,9 @@ func (o *Outbox) Watch(ctx context.Context, notify func()) error {
 		} else if !steady && p.Pause == 0 {
 			wake = o.order.found
 		}
+		if o.Engine.Previews() && pacer.Active() && arrivals < myorder.MaxPrefetch/2 {
+			prefetch = o.Engine.Prefetch() // the preview then does not delay the claims
+		}
 		if p.More {
 			wait = min(wait, o.cfg.BusyPoll)
 		}

@@ -26,6 +26,7 @@ var deliverTests = []test{
 	{"SameIDTwice", testSameIDTwice},
 	{"LargeIDs", testLargeIDs},
 	{"Watch", testWatch},
+	{"Preview", testPreview},
 }
 
 // Everything that was committed comes out once.
