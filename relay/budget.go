@@ -21,6 +21,10 @@ func newBudget(records, bytes int) *budget {
 // share is a reserved part of a budget.
 type share struct{ records, bytes int }
 
+func (s share) plus(other share) share {
+	return share{s.records + other.records, s.bytes + other.bytes}
+}
+
 // minShareDivisor sets the smallest share that is worth a claim: this fraction of the request.
 const minShareDivisor = 16
 

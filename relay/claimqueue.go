@@ -154,7 +154,12 @@ func (q *claimQueue) canStartFresh() bool { return len(q.fresh) < q.maxStarted()
 
 // canAdvance reports whether a commit could start a Fresh claim that has not been fetched yet.
 func (q *claimQueue) canAdvance(c *commit) bool {
-	return len(q.fresh)-len(c.first) < q.maxStarted() && !slices.ContainsFunc(q.all(), func(cl *activeClaim) bool { return cl.stage < stageStarted })
+	return len(q.fresh)-len(c.first) < q.maxStarted() && !q.hasUnstarted()
+}
+
+// hasUnstarted reports whether the start of some claim has not been committed yet.
+func (q *claimQueue) hasUnstarted() bool {
+	return slices.ContainsFunc(q.all(), func(cl *activeClaim) bool { return cl.stage < stageStarted })
 }
 
 // compatible reports whether a claim may start concurrently with the claims that have

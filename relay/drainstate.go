@@ -14,6 +14,8 @@ type drainState struct {
 	abandoning bool
 
 	since time.Duration // when the latest drain command arrived
+	// leaveAt is when a worker that has put off a leave command obeys it at the latest, or 0; see worker.beginLastRead.
+	leaveAt time.Duration
 }
 
 func (d *drainState) apply(c command) {
@@ -22,6 +24,7 @@ func (d *drainState) apply(c command) {
 		d.draining, d.reported = false, false
 	case c.leave:
 		d.draining, d.leaving, d.reported = true, true, false
+		d.leaveAt = 0
 	case c.drain != 0:
 		d.draining, d.id, d.reported = true, c.drain, false
 	case c.cancel:

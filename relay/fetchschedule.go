@@ -11,6 +11,11 @@ import (
 const (
 	defaultSafetyPoll = time.Second
 	maxCostlyPoll     = time.Minute
+
+	// These limit the events whose read is postponed; see fetchSchedule.postpone.
+	maxPostponement    = time.Second
+	maxPostponedEvents = 100
+	maxPostponedBytes  = 256 << 10
 )
 
 // fetch is one call of Session.Claim.
@@ -54,6 +59,9 @@ type fetchSchedule struct {
 
 	silenceEnded <-chan struct{} // nil unless a poll has been postponed; see idleInterval
 
+	postponed      share         // the unselected events that were announced since the last Fresh fetch began
+	postponedUntil time.Duration // when they are read at the latest; 0: there was no such announcement
+
 	lastWasDue bool // the last fetch was Due
 	dueEmpty   bool // the last fetch was Due and found nothing
 	overBudget bool // the budget has refused a fetch since the last Fresh one
@@ -92,6 +100,25 @@ func (s *fetchSchedule) requestDueBy(t time.Duration) {
 	}
 }
 
+// postpone schedules the read of new events that the destination does not select.
+//
+// Any Fresh fetch includes them, so they often need no commit of their own. They appear as pending
+// until then, which maxPostponement limits. A short DuePoll shortens that time, because it asks for
+// prompt changes of state, as tests do. The limits on their size keep them from delaying the next
+// selected event, whose claim must read them first.
+func (s *fetchSchedule) postpone(size share, now time.Duration) {
+	if s.postponedUntil == 0 {
+		s.postponedUntil = now + min(maxPostponement, 2*s.cfg.DuePoll)
+	}
+	s.postponed = s.postponed.plus(size)
+	if s.postponed.records >= maxPostponedEvents || s.postponed.bytes >= maxPostponedBytes {
+		s.request(store.Fresh)
+	}
+}
+
+// hasPostponed reports whether some announced events wait for the next Fresh fetch.
+func (s *fetchSchedule) hasPostponed() bool { return s.postponed.records > 0 }
+
 func (s *fetchSchedule) wants(kind store.Kind) bool { return s.kinds[kind].wanted }
 
 func (s *fetchSchedule) nextDuePoll() time.Duration { return s.kinds[store.Due].pollAt }
@@ -119,14 +146,18 @@ func (s *fetchSchedule) oldestSeq() int64 {
 	return s.lastSeq + 1
 }
 
-// poll requests a fetch if its poll time has come. Otherwise it returns that time.
+// poll requests a fetch if its poll time has come, or the end of a postponement. Otherwise it returns that time.
 func (s *fetchSchedule) poll(kind store.Kind, now time.Duration) (fired bool, at time.Duration) {
 	k := &s.kinds[kind]
-	if k.pollAt == 0 || k.wanted {
+	next := alarm{at: k.pollAt}
+	if kind == store.Fresh {
+		next.set(s.postponedUntil)
+	}
+	if next.at == 0 || k.wanted {
 		return false, 0
 	}
-	if now < k.pollAt {
-		return false, k.pollAt
+	if now < next.at {
+		return false, next.at
 	}
 	k.wanted, k.pollAt = true, 0
 	return true, 0
@@ -165,6 +196,7 @@ func (s *fetchSchedule) begin(kind store.Kind, reserved share) *fetch {
 	s.dueEmpty, s.lastWasDue = false, kind == store.Due
 	if kind == store.Fresh {
 		s.overBudget = false
+		s.postponed, s.postponedUntil = share{}, 0
 	}
 	return s.current
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/outrider-dev/outrider/store"
 )
@@ -22,13 +23,16 @@ func (w waker) signal() {
 	}
 }
 
-// command is an instruction from the lease manager. Exactly one field is set.
+// command is an instruction from the lease manager. Exactly one field is set, apart from lastRead.
 type command struct {
 	drain   int64        // settle all claims, then report this ID
 	resume  *store.Lease // continue with this lease
 	leave   bool         // settle all claims, then exit
 	cancel  bool         // cancel the sink calls
 	abandon bool         // settle the known results without waiting for the others
+
+	// lastRead accompanies leave. It is the time in which the worker may first read the events that it has postponed.
+	lastRead time.Duration
 }
 
 // mail is what other goroutines have sent to a worker since its last step. A worker
@@ -38,6 +42,8 @@ type mail struct {
 	fetch     *fetch
 	commit    *commit
 	newEvents bool
+	// unselected is the size of the new events that the destination does not select. It is nil if none were announced.
+	unselected *share
 }
 
 // mailbox carries messages from any goroutine to one worker. Every send wakes the worker.
@@ -57,6 +63,17 @@ func (m *mailbox) announceEvents() {
 	if !m.newEvents.Swap(true) {
 		m.waker.signal()
 	}
+}
+
+// announceUnselected reports that the store has new events, of which the destination selects none.
+func (m *mailbox) announceUnselected(size share) {
+	m.mu.Lock()
+	if earlier := m.pending.unselected; earlier != nil {
+		size = size.plus(*earlier)
+	}
+	m.pending.unselected = &size
+	m.mu.Unlock()
+	m.waker.signal()
 }
 
 func (m *mailbox) sendCommand(c command) {

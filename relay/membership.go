@@ -27,6 +27,8 @@ type membership struct {
 	// relay again.
 	renewing chan struct{}
 	renewNow waker // requests a renewal before its interval has passed
+	// previewer is nil unless several destinations share the check for new events.
+	previewer *previewer
 
 	lastRenewal time.Duration // owned by renew
 	renewFails  int           // consecutive; owned by renew
@@ -79,6 +81,7 @@ type leaseChange struct {
 func newMembership(r *Relay, sess store.Session) *membership {
 	m := &membership{relay: r, sess: sess, next: make(chan store.Session, 1), renewing: make(chan struct{}, 1),
 		renewNow: newWaker(), waker: newWaker(), held: map[int64]*heldLease{}, lastRenewal: r.now()}
+	m.previewer = newPreviewer(r, sess, m.renewNow)
 	for _, d := range r.dests {
 		m.dests = append(m.dests, &leaseBalance{d: d})
 	}

@@ -48,6 +48,7 @@ type Relay struct {
 	renewer renewer
 
 	suspension suspension
+	previewNow waker // wakes the previewer of the current membership, if it has one
 
 	// Run sets these from its context. They can be nil.
 	silence *idle.Silence
@@ -77,6 +78,8 @@ func New(cfg Config) (*Relay, error) {
 		log:  newLogger(c.Logger),
 		made: time.Now(),
 		cut:  make(chan struct{}),
+
+		previewNow: newWaker(),
 
 		sequences: c.Store.Capabilities().Sequences,
 	}
@@ -116,9 +119,15 @@ func (r *Relay) Cut() { r.cutOnce.Do(func() { close(r.cut) }) }
 // any time from anywhere.
 func (r *Relay) Wake() { r.wake("wake") }
 
+// wake announces new events to each worker, either directly or through the previewer.
 func (r *Relay) wake(source string) {
 	r.wokeUp(source)
-	r.workers.each(func(w *worker) { w.mailbox.announceEvents() })
+	r.previewNow.signal()
+	r.workers.each(func(w *worker) {
+		if !w.manager.previewer.serves(w.dest) {
+			w.mailbox.announceEvents()
+		}
+	})
 }
 
 // Health is a snapshot of what the relay does.

@@ -43,6 +43,9 @@ func (d *Destination) sharedMatch() *string {
 	return &text
 }
 
+// hasSelect reports whether the destination has a match expression.
+func (d *Destination) hasSelect() bool { return d.Select.String() != "" }
+
 func (d *Destination) selects(rec *outrider.Record) bool {
 	if d.Match != nil {
 		return d.Match(rec)

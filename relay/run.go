@@ -53,6 +53,9 @@ func (r *Relay) run(ctx context.Context) error { //nolint:contextcheck // it mea
 		kept.Go(func() { m.renew(kctx) })
 		sctx, unsweep := context.WithCancel(ctx)
 		kept.Go(func() { m.sweep(sctx) })
+		if m.previewer != nil {
+			kept.Go(func() { m.previewer.run(sctx) })
+		}
 		next := m.serve(ctx)
 		unsweep()
 		if next == nil {
@@ -110,7 +113,7 @@ func (m *membership) leave(softTimeout time.Duration) error {
 	r := m.relay
 	soft := time.NewTimer(max(0, softTimeout))
 	defer soft.Stop()
-	all := m.commandAll(command{leave: true})
+	all := m.commandAll(command{leave: true, lastRead: min(softTimeout/4, maxLastRead)})
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	drained := m.await(ctx, all, soft.C, r.cut)

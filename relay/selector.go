@@ -3,8 +3,10 @@ package relay
 import (
 	"cmp"
 	"errors"
+	"iter"
 	"time"
 
+	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/internal/capture/header"
 	"github.com/outrider-dev/outrider/internal/opskit/cause"
 	"github.com/outrider-dev/outrider/sink"
@@ -178,17 +180,19 @@ func (s *selector) screen(cl *activeClaim, i int) bool {
 	return false
 }
 
-// mayExclude reports whether Destination.Select rejects a record of the claim.
-func (s *selector) mayExclude(cl *activeClaim) bool {
-	if s.dest.Select.String() == "" {
-		return false
-	}
-	for i := range cl.state {
-		if !s.dest.Select.Match(header.Original(cl.record(i))) {
-			return true
+// unselected yields the records of a claim that Destination.Select rejects.
+func (s *selector) unselected(cl *activeClaim) iter.Seq[*outrider.Record] {
+	return func(yield func(*outrider.Record) bool) {
+		if !s.dest.hasSelect() {
+			return
+		}
+		for i := range cl.state {
+			rec := cl.record(i)
+			if !s.dest.Select.Match(header.Original(rec)) && !yield(rec) {
+				return
+			}
 		}
 	}
-	return false
 }
 
 // route builds the message for a record, or resolves the record and returns false.

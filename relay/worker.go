@@ -122,6 +122,7 @@ func (w *worker) run() {
 func (w *worker) step() {
 	w.alarm = alarm{}
 	w.receive()
+	w.endLastRead()
 
 	w.collect()
 	w.bypassStalls()
@@ -143,7 +144,13 @@ func (w *worker) step() {
 // receive applies the manager's commands and the results of store calls.
 func (w *worker) receive() {
 	in := w.mailbox.receive()
+	if in.unselected != nil {
+		w.fetches.postpone(*in.unselected, w.relay.now())
+	}
 	for _, c := range in.commands {
+		if w.beginLastRead(c) {
+			continue
+		}
 		w.drain.apply(c)
 		switch {
 		case c.resume != nil:

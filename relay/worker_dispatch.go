@@ -30,7 +30,7 @@ func (w *worker) maySend() bool {
 	return ok
 }
 
-// awaitsRivals reports whether a started claim needs a renewal that began after it was fetched.
+// awaitsRivals reports whether a started claim waits for a renewal that began after this relay saw its excluded events.
 // An instance that has just started can write an event before this relay has learned its match.
 func (w *worker) awaitsRivals() bool {
 	confirmed := w.relay.renewer.confirmed.Load()

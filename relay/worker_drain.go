@@ -11,6 +11,37 @@ func (w *worker) claimsSuspended() bool {
 	return w.drain.draining || w.dest.paused.Load() || w.claims.stale
 }
 
+// maxLastRead limits the time by which the last read delays a worker's shutdown.
+const maxLastRead = 500 * time.Millisecond
+
+// beginLastRead reports whether the worker puts off a leave command, to record its postponed exclusions
+// first. Those events would otherwise remain pending for as long as no relay runs.
+func (w *worker) beginLastRead(c command) bool {
+	now := w.relay.now()
+	if c.lastRead <= 0 || !w.fetches.hasPostponed() {
+		return false
+	}
+	if w.claimsSuspended() || w.status.backlog.Load() || w.dest.availability.down(now) {
+		return false // it would not catch up
+	}
+	w.drain.leaveAt = now + c.lastRead
+	w.fetches.request(store.Fresh)
+	return true
+}
+
+// endLastRead applies that leave command once the events are claimed, or the time has passed.
+func (w *worker) endLastRead() {
+	if w.drain.leaveAt == 0 {
+		return
+	}
+	reading := w.fetches.wants(store.Fresh) || w.fetches.fetchingFresh() || w.claims.hasUnstarted()
+	if reading && !w.drain.canceled && w.relay.now() < w.drain.leaveAt {
+		w.alarm.set(w.drain.leaveAt)
+		return
+	}
+	w.drain.apply(command{leave: true})
+}
+
 // forgetUnstarted drops the claims that were only fetched.
 func (w *worker) forgetUnstarted() {
 	if w.fetches.busy() || w.late.reconciling() {

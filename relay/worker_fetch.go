@@ -104,13 +104,26 @@ func (w *worker) finishFetch(f *fetch) {
 	w.dest.claimed.Add(int64(used.records))
 	cl := w.claims.add(c, f.seq, used)
 	cl.fetchedAt = r.now()
-	if w.selector.mayExclude(cl) {
-		cl.needsRenewal = r.renewer.begun.Load() + 1
-		w.status.needsRenewal.Store(cl.needsRenewal)
-		w.manager.renewNow.signal()
-	}
+	w.requireRenewal(cl)
 	if f.started {
 		f.commit.addStart(cl)
 		w.commits.freshStarted(c, r.now())
 	}
+}
+
+// requireRenewal makes a claim wait for a renewal that begins after this relay has first seen each
+// event that the claim excludes; see awaitsRivals. A Due claim does not rely on previews, because
+// an operator can have replayed its events since.
+func (w *worker) requireRenewal(cl *activeClaim) {
+	next := w.relay.renewer.begun.Load() + 1
+	for rec := range w.selector.unselected(cl) {
+		renewal, previewed := w.manager.previewer.renewalAfter(rec)
+		if !previewed || cl.claim.Kind == store.Due {
+			cl.needsRenewal = max(cl.needsRenewal, next)
+			w.manager.renewNow.signal()
+			break
+		}
+		cl.needsRenewal = max(cl.needsRenewal, renewal)
+	}
+	w.status.needsRenewal.Store(max(w.status.needsRenewal.Load(), cl.needsRenewal))
 }
