@@ -144,7 +144,8 @@ type Destination struct {
 
 	// Select is the match expression that selects the destination's events; the others are
 	// excluded. The zero value selects every event. Relays share their expressions through the
-	// store, and do not exclude an event that another running relay selects.
+	// store, and do not exclude an event that another running relay selects. If several destinations
+	// have one, an event can remain pending for a second in those that do not select it.
 	Select route.Match
 
 	// Match is a function to use instead of Select. Other relays cannot evaluate it, so while a
