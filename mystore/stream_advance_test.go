@@ -12,7 +12,7 @@ import (
 )
 
 func (o *leaseOwner) tryAdvance(settle []store.Settlement) (*store.Claim, error) {
-	return o.session.(store.Advancer).Advance(o.t.Context(), store.ClaimParams{Lease: o.lease, MaxRecords: 50, MaxBytes: 1 << 20}, settle)
+	return o.session.(store.StreamSession).Advance(o.t.Context(), store.ClaimParams{Lease: o.lease, MaxRecords: 50, MaxBytes: 1 << 20}, settle)
 }
 
 func TestStreamAdvanceTakesAPollAndOneCommit(t *testing.T) {

@@ -14,9 +14,9 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-var _ store.Advancer = (*session)(nil)
+var _ store.StreamSession = (*session)(nil)
 
-// Advance implements store.Advancer with two statements in one round trip. The first reads the new
+// Advance implements store.StreamSession with two statements in one round trip. The first reads the new
 // events, and leaves their page in a setting of the transaction. The second checks the partitions
 // in a later snapshot, and writes the settlements and that page. Without either, it writes only if
 // the position needs saving.

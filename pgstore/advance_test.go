@@ -15,7 +15,7 @@ import (
 )
 
 func (p *person) tryAdvance(settle ...store.Settlement) (*store.Claim, error) {
-	return p.Session.(store.Advancer).Advance(p.t.Context(), store.ClaimParams{Lease: p.lease, MaxRecords: 3, MaxBytes: 1 << 20}, settle)
+	return p.Session.(store.StreamSession).Advance(p.t.Context(), store.ClaimParams{Lease: p.lease, MaxRecords: 3, MaxBytes: 1 << 20}, settle)
 }
 
 // advance expects a claim of the named events.

@@ -10,8 +10,6 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-var _ store.Previewer = (*session)(nil)
-
 // preview is one read of the events after a snapshot, without their payloads. It does not check the
 // partitions, because the claims do.
 type preview struct {
@@ -21,7 +19,7 @@ type preview struct {
 	upTo  string // the snapshot in which it was read
 }
 
-// Preview implements store.Previewer. It needs one statement, or none if the watcher's poll has already read the events.
+// Preview implements store.StreamSession. It needs one statement, or none if the watcher's poll has already read the events.
 func (ses *session) Preview(ctx context.Context, limit int) (_ store.Preview, err error) {
 	defer ses.db.explain(&err)
 	p := ses.log.polledPreview.Swap(nil)

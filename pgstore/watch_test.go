@@ -117,7 +117,7 @@ func TestPollReadsThePreview(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer session.Leave(t.Context())
-	previewer := session.(store.Previewer)
+	previewer := session.(store.StreamSession)
 	if _, err := previewer.Preview(t.Context(), 10); err != nil {
 		t.Fatal(err)
 	}

@@ -76,6 +76,11 @@ func (s *advancingSession) Advance(ctx context.Context, p store.ClaimParams, set
 	}
 }
 
+// Preview never has the events, so every destination claims.
+func (*advancingSession) Preview(context.Context, int) (store.Preview, error) {
+	return store.Preview{}, nil
+}
+
 func TestSteadyLoadNeedsOneCallPerBatch(t *testing.T) {
 	for declineEvery, separate := range map[int64]int64{0: 0, 1: 20} {
 		inWorld(t, memsink.Config{}, func(w *world) {

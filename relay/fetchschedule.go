@@ -26,7 +26,7 @@ type fetch struct {
 	keyShare    int
 	settlements int  // fetchSchedule.settlements when it began
 	tentative   bool // see store.ClaimParams
-	// commit is set if the same call also commits these settlements; see store.Advancer.
+	// commit is set if the same call also commits these settlements; see store.StreamSession.
 	commit *commit
 
 	// Set by storeClient.

@@ -32,7 +32,7 @@ const (
 // started claim identifies the event.
 type previewer struct {
 	relay    *Relay
-	source   store.Previewer
+	source   store.StreamSession
 	renewNow waker // see membership.renewNow
 
 	mu sync.Mutex
@@ -52,7 +52,7 @@ func newPreviewer(r *Relay, sess store.Session, renewNow waker) *previewer {
 			selective++
 		}
 	}
-	source, ok := sess.(store.Previewer)
+	source, ok := sess.(store.StreamSession)
 	if !ok || selective < 2 {
 		return nil
 	}

@@ -61,6 +61,11 @@ func (s *previewingSession) Preview(_ context.Context, limit int) (p store.Previ
 	return p, nil
 }
 
+// Advance leaves the work to Claim and Commit.
+func (*previewingSession) Advance(context.Context, store.ClaimParams, []store.Settlement) (*store.Claim, error) {
+	return nil, nil
+}
+
 func (s *previewingSession) Claim(ctx context.Context, p store.ClaimParams) (*store.Claim, error) {
 	s.st.calls.Add(1)
 	return s.Session.Claim(ctx, p)

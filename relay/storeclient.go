@@ -57,7 +57,7 @@ func (s *storeClient) startFetch(ctx context.Context, f *fetch, lease store.Leas
 // advance runs a fetch and its commit, in one call if the store can. The fetch ends with fetchCtx.
 func (s *storeClient) advance(ctx, fetchCtx context.Context, f *fetch, params store.ClaimParams) {
 	c := f.commit
-	if advancer, ok := s.session.(store.Advancer); ok {
+	if advancer, ok := s.session.(store.StreamSession); ok {
 		f.claim, f.err = advancer.Advance(fetchCtx, params, c.params.Settle)
 		if f.started = f.err == nil && f.claim != nil; f.started {
 			return

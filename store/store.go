@@ -321,7 +321,7 @@ type Claim struct {
 
 	// Steady reports that the lease has caught up, and that the claim is not
 	// Exclusive. The relay then reads the next Fresh claim only when it can
-	// commit it at once, and uses Advancer if the session has it.
+	// commit it at once, and uses StreamSession.Advance if the session has it.
 	Steady bool
 
 	// Costly reports that a Fresh claim has searched many events that it cannot send, and

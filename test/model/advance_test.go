@@ -28,7 +28,7 @@ func (m *machine) advancing(t *rapid.T) *holding {
 }
 
 func (h *holding) mayAdvance() bool {
-	_, ok := h.r.s.(store.Advancer)
+	_, ok := h.r.s.(store.StreamSession)
 	next := &work{h: h, claim: &store.Claim{}}
 	return ok && !h.over && h.lost == nil && h.moving == nil && len(h.fresh) < 3 && next.mayStart(&commit{}) &&
 		!slices.ContainsFunc(h.inHand(), func(w *work) bool { return !w.started })
@@ -47,7 +47,7 @@ func (m *machine) advanceOf(t *rapid.T, h *holding) *work {
 		p.MaxRecords, p.MaxBytes = 100, 1<<20
 	}
 	m.maybeLose(t, h.r)
-	claim, err := h.r.s.(store.Advancer).Advance(m.ctx, p, c.p.Settle)
+	claim, err := h.r.s.(store.StreamSession).Advance(m.ctx, p, c.p.Settle)
 	m.logf("  %s lease %d advances with %v: %t, %v", h.r.name, h.lease.ID, c, claim != nil, err)
 	if lost := m.calmed(); err != nil && (!lost || errors.Is(err, store.ErrFenced)) {
 		m.refused(h, "advance", err)

@@ -8,9 +8,9 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-var _ store.Advancer = termSession{}
+var _ store.StreamSession = termSession{}
 
-// Advance implements store.Advancer for MySQL. The lease runs the sequencer's poll itself, and
+// Advance implements store.StreamSession for MySQL. The lease runs the sequencer's poll itself, and
 // commits the new positions together with its claim of them.
 func (s termSession) Advance(ctx context.Context, p store.ClaimParams, settle []store.Settlement) (c *store.Claim, err error) {
 	err = s.UnderLease(ctx, p.Lease, func(ctx context.Context) (err error) {

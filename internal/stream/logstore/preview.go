@@ -7,12 +7,10 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-var _ store.Previewer = termSession{}
-
 // Previews reports whether a relay has asked for a preview. After a poll with Prefetch, a preview needs no query.
 func (s *Store) Previews() bool { return s.previews.Load() }
 
-// Preview implements store.Previewer.
+// Preview implements store.StreamSession.
 func (ses *session) Preview(ctx context.Context, limit int) (p store.Preview, err error) {
 	ses.st.previews.Store(true)
 	var end int64

@@ -11,9 +11,9 @@ import (
 func testPreview(b *bench) {
 	const limit = 3
 	m := b.owner()
-	previewer, ok := m.s.(store.Previewer)
+	previewer, ok := m.s.(store.StreamSession)
 	if !ok {
-		b.t.Skip("not a Previewer")
+		b.t.Skip("not a StreamSession")
 	}
 	preview := func() store.Preview {
 		p, err := previewer.Preview(b.ctx, limit)
