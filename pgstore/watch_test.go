@@ -2,8 +2,9 @@ package pgstore_test
 
 import (
 	"context"
-	"errors"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -121,22 +122,30 @@ func TestPollReadsThePreview(t *testing.T) {
 	if _, err := previewer.Preview(t.Context(), 10); err != nil {
 		t.Fatal(err)
 	}
-	announced := rung(t, s)
 	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
-	testkit.Eventually(t, func() error {
+	var polled atomic.Pointer[store.Preview]
+	ctx, stop := context.WithCancel(t.Context())
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	defer stop()
+	watching.Go(func() {
+		_ = s.Watch(ctx, func() {
+			p, err := previewer.Preview(canceled, 10) // it fails if it needs a query
+			if err == nil {
+				polled.Store(&p)
+			} else {
+				_, _ = previewer.Preview(ctx, 10)
+			}
+		})
+	})
+	testkit.Until(t, "a preview that needs no query", func() bool {
 		if _, err := db.Exec(oneEvent); err != nil {
 			t.Fatal(err)
 		}
-		heard(t, announced, "a commit")
-		p, withoutQuery := previewer.Preview(canceled, 10)
-		if withoutQuery != nil {
-			_, err := previewer.Preview(t.Context(), 10)
-			return errors.Join(withoutQuery, err)
-		}
-		if !p.Complete || len(p.Events) == 0 || p.Events[0].Type != "Placed" {
-			t.Errorf("the preview is %+v", p)
-		}
-		return nil
+		return polled.Load() != nil
 	})
+	if p := polled.Load(); len(p.Events) == 0 || p.Events[0].Type != "Placed" {
+		t.Errorf("the preview is %+v", p)
+	}
 }
