@@ -11,11 +11,15 @@ bench-clients: servers client-tools ## compare each client with a hand-written I
 
 .PHONY: bench-workers
 bench-workers: example-tools ## measure the shared rate of HTTP workers, and embedded mode
-	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/examples/run -run '^$$' -bench . -skip 'DBScheduler|Modulith|Peers' -benchtime $(or $(PAIRS),5)x
+	@eval "$$(scripts/servers env)" && CGO_ENABLED=0 test/examples/run -run '^$$' -bench . -skip 'DBScheduler|Modulith|Peers|EmbeddedTypes' -benchtime $(or $(PAIRS),5)x
 
 .PHONY: bench-scheduler
 bench-scheduler: example-tools ## compare embedded mode with db-scheduler: make bench-scheduler BENCH=Slow DELAY=2ms
 	@$(WITH_FSYNC) && CGO_ENABLED=0 test/examples/run -run '^$$' -bench 'DBScheduler/($(BENCH))' -benchtime $(or $(PAIRS),5)x
+
+.PHONY: bench-types
+bench-types: example-tools ## compare 20 task types with one, in each embedded client: make bench-types DELAY=2ms
+	@$(WITH_FSYNC) && CGO_ENABLED=0 test/examples/run -run '^$$' -bench 'EmbeddedTypes/($(BENCH))' -benchtime $(or $(PAIRS),3)x
 
 .PHONY: bench-modulith
 bench-modulith: example-tools ## compare Spring listeners with Spring Modulith: make bench-modulith BENCH=Listeners3 DELAY=2ms

@@ -21,6 +21,8 @@ const (
 	sampleGrace = 10 * time.Second
 	// maxQuietAge limits how long samples repeat an empty backlog while the source has no work.
 	maxQuietAge = 5 * time.Minute
+	// readShare is for how many times its duration a read of the backlogs is not repeated.
+	readShare = 10
 )
 
 // sampler writes one uninterrupted sequence of samples.
@@ -57,16 +59,18 @@ func (s *sampler) run(ctx context.Context) error {
 	if err := s.trim(ctx); err != nil {
 		return err
 	}
+	began := time.Now()
 	s.backlogs = exactBacklogs(s.readBacklogs(ctx))
+	first := min(s.interval, max(time.Second, readShare*time.Since(began)))
 
 	// Writes outlive ctx briefly, so that a shutdown loses no counts.
 	writing, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(ctxtime.Limit(lastSampleTimeout), cancel) })()
-	for wait := min(s.interval, time.Second); s.awaitSample(ctx, wait) == nil; {
+	for wait := first; s.awaitSample(ctx, wait) == nil; {
 		started := time.Now()
 		destinations := s.currentBacklogs(ctx)
-		wait = min(max(s.interval, 10*time.Since(started)), maxSampleInterval)
+		wait = min(max(s.interval, readShare*time.Since(started)), maxSampleInterval)
 		if err := s.sample(writing, destinations, (idleIntervals+1)*wait+sampleGrace); err != nil {
 			return err
 		}

@@ -182,7 +182,7 @@ func TestResultsFitTheCharacterSet(t *testing.T) {
 			p.insert(t, "jobs", 2, `'', null`)
 			q, batch := p.tasks(t, jobTable(), time.Hour), onetype.Params{Size: 2}
 			for i, x := range takeBatch(t, q, 2) {
-				batch.Successes = append(batch.Successes, &store.TaskSuccess{Task: x, Outcome: store.Outcome{State: store.Published, Message: fmt.Sprint("é한😀", i)}})
+				batch.Outcomes = append(batch.Outcomes, &store.TaskOutcome{Task: x, Outcome: store.Outcome{State: store.Published, Message: fmt.Sprint("é한😀", i)}})
 			}
 			if _, _, err := onetype.Take(t.Context(), q, batch); err != nil {
 				t.Fatal(err)

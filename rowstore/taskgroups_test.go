@@ -177,7 +177,7 @@ func TestSuccessFreesItsGroupsSlotInTheSameClaim(t *testing.T) {
 		db.addGrouped(t, 0, "a a a a a")
 		q := db.tasks(t, rowstore.OutboxTasks, time.Hour)
 		for _, x := range claimAll(t, q, 5, 2) {
-			batch := onetype.Params{Type: "sync", GroupLimit: 2, Size: 5, Successes: []*store.TaskSuccess{{Task: x, Outcome: store.Outcome{State: store.Published, Attempts: 1}}}}
+			batch := onetype.Params{Type: "sync", GroupLimit: 2, Size: 5, Outcomes: []*store.TaskOutcome{{Task: x, Outcome: store.Outcome{State: store.Published, Attempts: 1}}}}
 			_, _, err := onetype.Take(t.Context(), q, batch)
 			noError(t, err)
 		}

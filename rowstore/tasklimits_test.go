@@ -54,7 +54,7 @@ func TestSharedSlotsCountTheWorkersTypes(t *testing.T) {
 		expectLimited(t, q, b, "4", "")
 		expectLimited(t, q, b, "", store.WaitSharedConcurrency)
 
-		b.Successes = []*store.TaskSuccess{{Task: running[0], Outcome: store.Outcome{State: store.Published, Attempts: 1}}}
+		b.Outcomes = []*store.TaskOutcome{{Task: running[0], Outcome: store.Outcome{State: store.Published, Attempts: 1}}}
 		expectLimited(t, q, b, "5", "")
 	}, "Postgres", "MySQL", "SQLite")
 }
@@ -125,7 +125,7 @@ func TestAdoptedTableCountsOnlyUnexpiredClaims(t *testing.T) {
 		p.exec(t, `update jobs set claimed_at = '2020-01-01', task_type = 'site' where id = 1`) // this worker would recover a mail first
 		expectLimited(t, q, params, "3", "")
 
-		params.Successes = []*store.TaskSuccess{{Task: claimed[0], Outcome: store.Outcome{State: store.Published, Attempts: 1}}}
+		params.Outcomes = []*store.TaskOutcome{{Task: claimed[0], Outcome: store.Outcome{State: store.Published, Attempts: 1}}}
 		expectLimited(t, q, params, "", store.WaitSharedConcurrency) // the expired claim had no slot to free
 	})
 }

@@ -69,9 +69,9 @@ func TestWorkerDoesNotRecoverATaskWhoseOutcomeItHas(t *testing.T) {
 			tasks := takeBatch(t, q, 3)
 			p.exec(t, `update `+table.Name+` set claimed_at = '20200101'`)
 			done := store.Outcome{State: store.Published, Attempts: 1}
-			batch := onetype.Params{Size: 3, Successes: []*store.TaskSuccess{{Task: tasks[0], Outcome: done}}, Unrecorded: func() []*store.Task { return tasks[1:2] }}
+			batch := onetype.Params{Size: 3, Outcomes: []*store.TaskOutcome{{Task: tasks[0], Outcome: done}}, Unrecorded: func() []*store.Task { return tasks[1:2] }}
 			recovered, _, err := takeOne(t.Context(), q, batch)
-			if err != nil || recovered == nil || recovered.Row != tasks[2].Row || !batch.Successes[0].Recorded {
+			if err != nil || recovered == nil || recovered.Row != tasks[2].Row || !batch.Outcomes[0].Recorded {
 				t.Fatalf("%s: recovered %+v: %v", table.Name, recovered, err)
 			}
 			if err := q.End(t.Context(), tasks[1], done); err != nil {

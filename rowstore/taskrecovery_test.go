@@ -130,11 +130,11 @@ func TestClaimRecordsSuccesses(t *testing.T) {
 			t.Helper()
 			batch := onetype.Params{Size: len(tasks)}
 			for _, x := range tasks {
-				batch.Successes = append(batch.Successes, &store.TaskSuccess{Task: x, Outcome: store.Outcome{State: store.Published, Attempts: 1}})
+				batch.Outcomes = append(batch.Outcomes, &store.TaskOutcome{Task: x, Outcome: store.Outcome{State: store.Published, Attempts: 1}})
 			}
 			next, _, err := onetype.Take(t.Context(), q, batch)
 			noError(t, err)
-			for _, s := range batch.Successes {
+			for _, s := range batch.Outcomes {
 				if !s.Recorded {
 					claimed = append(claimed, s.Task)
 				}

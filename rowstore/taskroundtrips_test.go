@@ -107,19 +107,19 @@ func TestRoundTripsPerClaim(t *testing.T) {
 		for _, c := range cases {
 			q, n := p.distant.tasks(t, c.table, 0), size
 			var counts []int // the lowest omits preparing statements, pings and periodic checks
-			var successes []*store.TaskSuccess
+			var successes []*store.TaskOutcome
 			for range 8 {
 				p.insert(t, c.table.Name, n, c.values)
-				c.params.Size, c.params.Successes = n, successes
+				c.params.Size, c.params.Outcomes = n, successes
 				before := p.proxy.RoundTrips()
 				claimed, _, err := onetype.Take(t.Context(), q, c.params)
 				counts = append(counts, p.proxy.RoundTrips()-before)
-				if err != nil || len(claimed) != n || slices.ContainsFunc(successes, func(s *store.TaskSuccess) bool { return !s.Recorded }) {
+				if err != nil || len(claimed) != n || slices.ContainsFunc(successes, func(s *store.TaskOutcome) bool { return !s.Recorded }) {
 					t.Fatalf("%s: claimed %d tasks: %v", c.name, len(claimed), err)
 				}
 				successes = nil
 				for _, x := range claimed {
-					successes = append(successes, &store.TaskSuccess{Task: x, Outcome: store.Outcome{State: store.Published, Attempts: 1, Message: x.Row}})
+					successes = append(successes, &store.TaskOutcome{Task: x, Outcome: store.Outcome{State: store.Published, Attempts: 1, Message: x.Row}})
 				}
 			}
 			got := slices.Min(counts[1:])
@@ -151,9 +151,9 @@ func TestRoundTripsPerClaimOfGroups(t *testing.T) {
 			}
 			p.exec(t, `insert into outbox_tasks (task_type, group_key, priority, status) values `+strings.Join(values, ", "))
 			var counts []int
-			var successes []*store.TaskSuccess
+			var successes []*store.TaskOutcome
 			for range 8 {
-				params.Size, params.Successes = l.batch, successes
+				params.Size, params.Outcomes = l.batch, successes
 				before := p.proxy.RoundTrips()
 				claimed, _, err := onetype.Take(t.Context(), q, params)
 				counts = append(counts, p.proxy.RoundTrips()-before)
@@ -162,7 +162,7 @@ func TestRoundTripsPerClaimOfGroups(t *testing.T) {
 				}
 				successes = nil
 				for _, x := range claimed {
-					successes = append(successes, &store.TaskSuccess{Task: x, Outcome: store.Outcome{State: store.Published, Attempts: 1}})
+					successes = append(successes, &store.TaskOutcome{Task: x, Outcome: store.Outcome{State: store.Published, Attempts: 1}})
 				}
 			}
 			// The first claims also prepare statements, and cannot predict their queries.
@@ -265,9 +265,9 @@ func TestClaimWithAnAmbiguousCommit(t *testing.T) {
 	onProxiedTasks(t, []string{"Postgres", "MySQL"}, func(t *testing.T, p *proxiedTasks) {
 		p.insert(t, "outbox_tasks", 1, `'', null`)
 		q := p.distant.tasks(t, rowstore.OutboxTasks, 0)
-		success := &store.TaskSuccess{Task: take(t, q), Outcome: store.Outcome{State: store.Published, Attempts: 1, Message: "the result"}}
+		success := &store.TaskOutcome{Task: take(t, q), Outcome: store.Outcome{State: store.Published, Attempts: 1, Message: "the result"}}
 		p.proxy.LoseAnswer(func(request []byte) bool { return strings.Contains(string(request), "the result") })
-		if _, _, err := onetype.Take(t.Context(), q, onetype.Params{Successes: []*store.TaskSuccess{success}}); err == nil || success.Recorded {
+		if _, _, err := onetype.Take(t.Context(), q, onetype.Params{Outcomes: []*store.TaskOutcome{success}}); err == nil || success.Recorded {
 			t.Fatalf("recorded is %v without a response: %v", success.Recorded, err)
 		}
 		if err := q.End(t.Context(), success.Task, success.Outcome); err != nil {

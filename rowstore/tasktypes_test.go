@@ -44,10 +44,10 @@ func expectClaim(t *testing.T, q store.Tasks, p store.TakeParams, want string) [
 	return results
 }
 
-func successesOf(results []store.TakeResult) (successes []*store.TaskSuccess) {
+func successesOf(results []store.TakeResult) (successes []*store.TaskOutcome) {
 	for _, result := range results {
 		for _, x := range result.Tasks {
-			successes = append(successes, &store.TaskSuccess{Task: x, Outcome: store.Outcome{State: store.Published, Attempts: x.Attempts}})
+			successes = append(successes, &store.TaskOutcome{Task: x, Outcome: store.Outcome{State: store.Published, Attempts: x.Attempts}})
 		}
 	}
 	return successes
@@ -62,11 +62,11 @@ func TestTypesDivideAClaim(t *testing.T) {
 		p := store.TakeParams{Size: 12, Types: typesNamed(nil, "a", "b", "c", "none")}
 		first := expectClaim(t, q, p, "6 concurrency, 1, 5 concurrency, 0")
 
-		p.Successes, p.Types[0].Size = successesOf(first), 2
+		p.Outcomes, p.Types[0].Size = successesOf(first), 2
 		expectClaim(t, q, p, "2 concurrency, 0, 10 concurrency, 0")
 		db.expectColumn(t, `select count(*) from outbox_tasks where status = 'DONE'`, "12")
 
-		p.Successes, p.Types[0].Size, p.Types[2].Room = nil, 0, 4
+		p.Outcomes, p.Types[0].Size, p.Types[2].Room = nil, 0, 4
 		expectClaim(t, q, p, "10 concurrency, 0, 2 concurrency, 0")
 
 		p.Size, p.Types = 1, typesNamed(nil, "none", "b", "c", "a")
@@ -183,7 +183,7 @@ func TestRoundTripsDoNotGrowWithTheTypes(t *testing.T) {
 					if slices.ContainsFunc(results, func(r store.TakeResult) bool { return len(r.Tasks) != size/types }) {
 						t.Fatalf("%s, %d types: the first has %d tasks, and the last %d", c.name, types, len(results[0].Tasks), len(results[types-1].Tasks))
 					}
-					p.Successes = successesOf(results)
+					p.Outcomes = successesOf(results)
 				}
 				if slices.Min(counts) > c.want {
 					t.Errorf("%s, %d types: the claims take %v round trips, want %d", c.name, types, counts, c.want)

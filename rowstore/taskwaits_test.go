@@ -163,7 +163,7 @@ func TestRecoveryKeepsTheSharedLimit(t *testing.T) {
 		first, _ := expectLimited(t, q, p, "1", "")
 		expectLimited(t, q, p, "2", "")
 		expectLimited(t, q, p, "", store.WaitSharedConcurrency)
-		p.Successes = []*store.TaskSuccess{{Task: first[0], Outcome: store.Outcome{State: store.Published, Attempts: 2}}}
+		p.Outcomes = []*store.TaskOutcome{{Task: first[0], Outcome: store.Outcome{State: store.Published, Attempts: 2}}}
 		expectLimited(t, q, p, "3", "")
 	})
 }
@@ -175,12 +175,12 @@ func TestLargeClaimIsRecordedWhole(t *testing.T) {
 		p.insert(t, "outbox_tasks", 3*size, `'', null`)
 		q, params := p.tasks(t, rowstore.OutboxTasks, 0), onetype.Params{Size: size, AnyOrder: true}
 		for _, x := range takeBatch(t, q, size) {
-			params.Successes = append(params.Successes, &store.TaskSuccess{Task: x, Outcome: store.Outcome{State: store.Published, Attempts: 1}})
+			params.Outcomes = append(params.Outcomes, &store.TaskOutcome{Task: x, Outcome: store.Outcome{State: store.Published, Attempts: 1}})
 		}
 		tx := p.lockTasks(t, 1)
 		tasks, _, err := onetype.Take(t.Context(), q, params)
 		noError(t, tx.Rollback())
-		if err != nil || len(tasks) != size-1 || params.Successes[0].Recorded {
+		if err != nil || len(tasks) != size-1 || params.Outcomes[0].Recorded {
 			t.Fatalf("claimed %d tasks beside one locked success: %v", len(tasks), err)
 		}
 		p.expectColumn(t, `select count(*) from outbox_tasks group by status order by status`, strings.TrimSpace(fmt.Sprintln(size-1, size+1, size)))

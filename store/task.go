@@ -26,7 +26,7 @@ type Tasks interface {
 	// Features describes what the table can store.
 	Features() TaskFeatures
 
-	// Take records p.Successes and claims up to p.Size tasks. It returns a result for each of p.Types, which can
+	// Take records p.Outcomes and claims up to p.Size tasks. It returns a result for each of p.Types, which can
 	// be missing after an error. The caller must end each task, including any that come with an error.
 	Take(ctx context.Context, p TakeParams) ([]TakeResult, error)
 

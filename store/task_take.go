@@ -2,18 +2,18 @@ package store
 
 import "time"
 
-// TakeParams describe one claim: the types that the worker wants, and the successes whose slots their tasks take.
+// TakeParams describe one claim: the types that the worker wants, and the outcomes that free slots for their tasks.
 type TakeParams struct {
 	// Types take turns in this order: each gets one task, then each gets a second one, and so on. There can
 	// be several only if all have names and the table is outbox_tasks; see TaskFeatures.Native.
 	Types []TypeParams
 
-	// Size is the most tasks that the caller can accept, and at least 1. It includes the slots of Successes.
+	// Size is the most tasks that the caller can accept, and at least 1. It includes the slots of Outcomes.
 	Size int
 
-	// Successes are recorded in the transaction of the claim, which saves a commit. They can have any type.
+	// Outcomes are recorded in the transaction of the claim, which saves a commit. They can have any type.
 	// For each one that Take does not record, all sizes are one less.
-	Successes []*TaskSuccess
+	Outcomes []*TaskOutcome
 
 	// Except has the types that a TypeParams without a name leaves out.
 	Except []string
@@ -108,8 +108,8 @@ type TakeWait struct {
 	Debt time.Duration
 }
 
-// TaskSuccess is a task whose handler has succeeded.
-type TaskSuccess struct {
+// TaskOutcome is a task that has succeeded, or that will be retried and neither holds a type or group nor keeps its slot.
+type TaskOutcome struct {
 	Task    *Task
 	Outcome Outcome
 	// Recorded is set by the store. Otherwise the caller must End the task.

@@ -54,7 +54,7 @@ func (q *backlogQueue) Take(_ context.Context, p store.TakeParams) ([]store.Take
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.claims++
-	for _, s := range p.Successes {
+	for _, s := range p.Outcomes {
 		s.Recorded = true
 		delete(q.claimed, s.Task.ID)
 	}

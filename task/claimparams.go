@@ -13,7 +13,7 @@ func (r *round) params(requests []request) store.TakeParams {
 	p := store.TakeParams{Ahead: r.seen.horizon(), Except: slices.Sorted(maps.Keys(r.held)),
 		Singly: r.refusals.Paced, Unrecorded: r.unrecorded, NoRecovery: r.noRecovery}
 	if r.offers != nil {
-		p.Successes = r.offers.successes
+		p.Outcomes = r.offers.outcomes
 	}
 	if r.seen.total[blocked] > 0 {
 		p.ExceptGroups = r.queue.blockedGroups()

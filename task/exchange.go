@@ -8,25 +8,25 @@ import (
 )
 
 const (
-	// maxOfferWait is how long a success waits for a scheduler that is stuck in another claim.
+	// maxOfferWait is how long an outcome waits for a scheduler that is stuck in another claim.
 	maxOfferWait = 100 * time.Millisecond
-	// maxGather limits how long successes wait for the other tasks of their cohorts.
+	// maxGather limits how long outcomes wait for the other tasks of their cohorts.
 	maxGather = 5 * time.Millisecond
 )
 
-// offers are successes that wait to be recorded by the next claim.
+// offers are ordinary outcomes that wait to be recorded by the next claim; see scheduler.isOrdinary.
 //
-// A slot whose task has succeeded needs two writes, one for the outcome and one for the next claim. Sharing a transaction
+// A slot whose task has ended needs two writes, one for the outcome and one for the next claim. Sharing a transaction
 // halves the time for which the slot is idle. The scheduler takes all offers when it plans a claim, and answers them after it.
 // Those that the claim has not recorded, for example because their rows are locked, go through Tasks.End like any other outcome.
 //
 // Until the scheduler takes them, the mutex of the startQueue guards the fields.
 type offers struct {
-	jobs      []*job
-	successes []*store.TaskSuccess // one for each job
-	made      time.Time            // of the first
-	expiry    *time.Timer          // answers them after maxOfferWait, unless the scheduler has taken them
-	answered  chan struct{}        // closed once each job is unclaimed or recording
+	jobs     []*job
+	outcomes []*store.TaskOutcome // one for each job
+	made     time.Time            // of the first
+	expiry   *time.Timer          // answers them after maxOfferWait, unless the scheduler has taken them
+	answered chan struct{}        // closed once each job is unclaimed or recording
 }
 
 // offer needs the lock.
@@ -42,8 +42,8 @@ func (q *startQueue) offer(j *job, outcome store.Outcome) *offers {
 		})
 		q.offers = o
 	}
-	j.success = store.TaskSuccess{Task: j.Task, Outcome: outcome}
-	q.offers.jobs, q.offers.successes = append(q.offers.jobs, j), append(q.offers.successes, &j.success)
+	j.outcome = store.TaskOutcome{Task: j.Task, Outcome: outcome}
+	q.offers.jobs, q.offers.outcomes = append(q.offers.jobs, j), append(q.offers.outcomes, &j.outcome)
 	q.slots.move(j, offered)
 	signal(q.changed)
 	return q.offers
@@ -58,14 +58,14 @@ func (q *startQueue) takeOffers() *offers {
 	return o
 }
 
-// answer needs the lock. It reports whether all successes were recorded. o can be nil.
+// answer needs the lock. It reports whether all outcomes were recorded. o can be nil.
 func (q *startQueue) answer(o *offers) (recorded bool) {
 	if o == nil {
 		return true
 	}
 	recorded = true
 	for _, j := range o.jobs {
-		if j.success.Recorded {
+		if j.outcome.Recorded {
 			q.settle(j, unclaimed)
 		} else {
 			recorded = false

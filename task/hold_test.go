@@ -35,7 +35,7 @@ func (q *heldQueue) Take(_ context.Context, p store.TakeParams) ([]store.TakeRes
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	now := time.Now()
-	if now.Before(q.until) || len(p.Successes) >= p.Size {
+	if now.Before(q.until) || len(p.Outcomes) >= p.Size {
 		return nothing(p), nil
 	}
 	i := slices.IndexFunc(q.waiting, func(t *store.Task) bool { return !q.due[t.ID].After(now) && !slices.Contains(p.Except, t.Type) })

@@ -34,7 +34,7 @@ type job struct {
 	started   time.Time         // when its handler began, or zero
 	ended     time.Time         // when it got its outcome, or zero
 	recordErr error             // of the last attempt to record that outcome
-	success   store.TaskSuccess // set once it is offered; the claim that has taken it sets Recorded
+	outcome   store.TaskOutcome // set once it is offered; the claim that has taken it sets Recorded
 
 	// The job's goroutine shares these fields with its handler, with the renewal of its claim, and with watchStops.
 	until     time.Time               // when the claim expires; only keep changes it

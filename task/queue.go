@@ -194,9 +194,11 @@ func (q *startQueue) ended(j *job, o store.Outcome, took time.Duration, offer bo
 		if took > 0 {
 			q.slots.kinds[j.kind.index].recordDuration(took)
 		}
-		if q.slots.move(j, recording); offer {
+		q.slots.move(j, recording)
+		if offer {
 			pending = q.offer(j, o)
-		} else if took > 0 && o.State != store.Published { // the handler can have caused a hold
+		}
+		if took > 0 && o.State != store.Published { // the handler can have caused a hold
 			q.releaseWaiting(q.unwanted())
 		}
 	})

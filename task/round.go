@@ -147,7 +147,7 @@ func (r *round) following(claim []int, later [][]int) (n int) {
 }
 
 // withoutIdle returns the requests of claim i. If none of its kinds had a task, it keeps only those for which the forecast
-// shows one. It saves that query if the claim is needed anyway: to record the successes, or after a wake-up that can concern no other claim.
+// shows one. It saves that query if the claim is needed anyway: to record the outcomes, or after a wake-up that can concern no other claim.
 func (r *round) withoutIdle(requests []request, claims [][]int, i int) []request {
 	if len(requests) == 0 {
 		return nil
@@ -193,7 +193,7 @@ func (r *round) ask(ctx context.Context, requests []request) (claimed bool) {
 	results, err := r.cfg.Tasks.Take(taking, p) //nolint:contextcheck // see scheduler.claiming
 	cancel()
 	r.claimTook.Store(int64(time.Since(began)))
-	r.replan = !r.answer() // a success that is not recorded still has its slot
+	r.replan = !r.answer() // an outcome that is not recorded still has its slot
 	claimed = r.enqueue(requests, results)
 	if err != nil {
 		r.failed(ctx, requests, err)

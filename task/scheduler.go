@@ -198,15 +198,22 @@ func (s *scheduler) launch(ctx context.Context, j *job) {
 	})
 }
 
+// isOrdinary reports whether the next claim can record an outcome: a success, or a delayed retry that affects no other task.
+func (s *scheduler) isOrdinary(o store.Outcome) bool {
+	affectsOthers := o.Hold > 0 || o.GroupHold > 0 || o.KeepSlot > 0 || o.Deferred || o.Interrupted || o.Unstarted
+	retry := o.State == store.Waiting && max(o.Due, s.features.RetryDelay) > 0 && !affectsOthers
+	return s.cfg.Every == 0 && (o.State == store.Published || retry)
+}
+
 // work runs or releases a job, records its outcome, and removes it from the count. own is the parent of its handler's context.
 func (s *scheduler) work(ctx, own context.Context, j *job) {
 	q, began := s.queue, time.Now()
 	o, took := s.attempt(ctx, own, j)
 	s.usage.ended(j, took, time.Duration(s.claimTook.Load()))
-	if offers := q.ended(j, o, took, o.State == store.Published && s.cfg.Every == 0); offers != nil {
+	if offers := q.ended(j, o, took, s.isOrdinary(o)); offers != nil {
 		<-offers.answered
 	}
-	if j.success.Recorded {
+	if j.outcome.Recorded {
 		s.report(j, o, began)
 		return
 	}

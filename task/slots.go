@@ -10,7 +10,7 @@ const (
 	queued                 // It was claimed ahead, and waits for a slot.
 	paced                  // It has a slot, and waits for its start under a rate, or until it can run alone.
 	running                // Its handler is running.
-	offered                // It has succeeded, and the next claim can record that.
+	offered                // It has an ordinary outcome, which the next claim can record.
 	recording              // It has an outcome or was released, and Tasks.End is storing that.
 	blocked                // The same, but the write waits for the application's lock on the row.
 	resting                // Its outcome is stored, and Config.Every has not passed.
@@ -24,7 +24,7 @@ type census [stages]int
 // occupied is the number of slots in use.
 func (c *census) occupied() int { return c[paced] + c[running] + c[inherited] }
 
-// claims is the number of jobs that reduce the size of the next claim. It omits the offered successes, because that
+// claims is the number of jobs that reduce the size of the next claim. It omits the offered outcomes, because that
 // claim records them, and takes one task less for each that it cannot record.
 func (c *census) claims() int { return c.occupied() + c[queued] + c[recording] + c[resting] }
 

@@ -56,7 +56,7 @@ func (q *queue) Take(_ context.Context, p store.TakeParams) ([]store.TakeResult,
 	}
 	results := slices.Repeat([]store.TakeResult{{Wait: store.TakeWait{Reason: store.WaitConcurrency}}}, len(p.Types))
 	for index, one := range p.Types {
-		if len(p.Successes) >= min(one.Size, p.Size) {
+		if len(p.Outcomes) >= min(one.Size, p.Size) {
 			continue
 		}
 		i := slices.IndexFunc(q.waiting, func(t *store.Task) bool {

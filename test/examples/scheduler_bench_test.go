@@ -3,7 +3,9 @@ package examples
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -35,12 +37,18 @@ type schedulerCase struct {
 	onMySQL bool
 }
 
-// BenchmarkDBScheduler compares embedded mode with db-scheduler in one application.
-func BenchmarkDBScheduler(b *testing.B) {
+// copySchedulerProject installs the application's source, unless an earlier benchmark has done so.
+func copySchedulerProject(b *testing.B) {
+	b.Helper()
 	dir := filepath.Join(installSpring(b), "scheduler")
-	if err := os.CopyFS(dir, os.DirFS("testdata/scheduler")); err != nil {
+	if err := os.CopyFS(dir, os.DirFS("testdata/scheduler")); err != nil && !errors.Is(err, fs.ErrExist) {
 		b.Fatal(err)
 	}
+}
+
+// BenchmarkDBScheduler compares embedded mode with db-scheduler in one application.
+func BenchmarkDBScheduler(b *testing.B) {
+	copySchedulerProject(b)
 	const hundredKB = `(select convert_to(string_agg(md5(i::text), ''), 'UTF8') from generate_series(1, 3200) i)` // PostgreSQL cannot compress it
 	slow := workload{slots: 10, tasks: 3000, handlerMillis: 20}
 	for _, c := range []schedulerCase{

@@ -32,7 +32,7 @@ func (m *taskModel) take(in *instance, p store.TakeParams) (results []store.Take
 	m.must(err)
 	stored := m.read()
 	unrecorded := 0
-	for _, s := range p.Successes {
+	for _, s := range p.Outcomes {
 		if r := m.claimedRow(s.Task); !s.Recorded {
 			unrecorded++
 		} else if m.checkFence("a success", r, nil); r != nil {

@@ -12,7 +12,7 @@ import (
 type Params struct {
 	Type         string
 	Size         int
-	Successes    []*store.TaskSuccess
+	Outcomes     []*store.TaskOutcome
 	Except       []string
 	ExceptGroups []store.TaskGroup
 	Ahead        time.Duration
@@ -44,7 +44,7 @@ func (p Params) OfType() store.TypeParams {
 
 // Take makes a claim.
 func Take(ctx context.Context, q store.Tasks, p Params) ([]*store.Task, store.TakeWait, error) {
-	results, err := q.Take(ctx, store.TakeParams{Types: []store.TypeParams{p.OfType()}, Size: p.Size, Successes: p.Successes, Except: p.Except,
+	results, err := q.Take(ctx, store.TakeParams{Types: []store.TypeParams{p.OfType()}, Size: p.Size, Outcomes: p.Outcomes, Except: p.Except,
 		ExceptGroups: p.ExceptGroups, Ahead: p.Ahead, Singly: p.Singly, Unrecorded: p.Unrecorded, NoRecovery: p.NoRecovery, RecoversCanceled: p.RecoversCanceled})
 	if len(results) == 0 {
 		return nil, store.TakeWait{}, err

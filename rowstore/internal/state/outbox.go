@@ -154,7 +154,9 @@ func (s *SendReader) Also(columns string, dest ...any) {
 }
 
 // Scan reads the current row.
-func (s *SendReader) Scan(row mapping.RowScanner, out *Row) error { return s.reader.Scan(row, &out.Row) }
+func (s *SendReader) Scan(row mapping.RowScanner, out *Row) error {
+	return s.reader.Scan(row, &out.Row)
+}
 
 // LastFlag returns the highest flagged sort key that was read with the last row, or "".
 func (s *SendReader) LastFlag() mapping.SortKey { return mapping.SortKey(s.lastFlag) }

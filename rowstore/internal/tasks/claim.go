@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/outrider-dev/outrider/rowstore/internal/history"
@@ -30,6 +31,7 @@ type claimer struct {
 	readsHolds bool
 	contention contention
 	history    sharedMap[string, typeHistory]
+	promotes   atomic.Bool // the last claim has promoted tasks, so the next one probably will
 	keySweep   keySweep
 }
 
@@ -44,7 +46,7 @@ func (c *claimer) take(ctx context.Context, p store.TakeParams) ([]store.TakeRes
 		return nil, err
 	}
 	r.p.Types = slices.DeleteFunc(slices.Clone(p.Types), func(one store.TypeParams) bool { return waits[one.Type] > 0 })
-	if len(r.p.Types)+len(p.Successes) > 0 {
+	if len(r.p.Types)+len(p.Outcomes) > 0 {
 		if err := r.run(ctx); err != nil {
 			c.fair.types.failed()
 			return nil, fmt.Errorf("rowstore: claim a task: %w", mapping.ExplainLargeObject(err))

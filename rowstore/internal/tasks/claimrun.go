@@ -14,7 +14,7 @@ import (
 
 // claimRun is one call of Take. Its transaction has these steps:
 //
-//  1. Lock the rows of the successes and of the shared limits, and record the successes.
+//  1. Lock the rows of the outcomes and of the shared limits, and record the outcomes.
 //  2. Search all types, and divide the claim among those that have tasks; see contenders.
 //  3. Read the tasks, and drop those that the worker does not admit.
 //  4. For one type after another, give the tasks their starts and charge the limits.
@@ -40,9 +40,9 @@ type claimResult struct {
 
 func (r *claimRun) run(ctx context.Context) error {
 	for {
-		successes := exchange{recorder: r.recorder, successes: r.p.Successes}
-		err := r.isolation.write(ctx, func(tx *state.Tx) error { return r.transact(tx, &successes) })
-		successes.ended(ctx, err)
+		outcomes := exchange{recorder: r.recorder, outcomes: r.p.Outcomes}
+		err := r.isolation.write(ctx, func(tx *state.Tx) error { return r.transact(tx, &outcomes) })
+		outcomes.ended(ctx, err)
 		if missing, ok := errors.AsType[missingRatesError](err); ok {
 			if err = r.o.DB.Read(ctx, missing.create); err == nil {
 				continue
@@ -60,7 +60,7 @@ func (r *claimRun) run(ctx context.Context) error {
 	}
 }
 
-func (r *claimRun) transact(tx *state.Tx, successes *exchange) error {
+func (r *claimRun) transact(tx *state.Tx, outcomes *exchange) error {
 	t := newClaimTx(tx, r.o)
 	t.unrecorded = r.p.Unrecorded
 	r.claimResult = claimResult{t: t}
@@ -69,13 +69,13 @@ func (r *claimRun) transact(tx *state.Tx, successes *exchange) error {
 		r.types = append(r.types, r.newTypeClaim(p))
 		turns[i] = &r.types[i].contender
 	}
-	if err := successes.lock(tx); err != nil {
+	if err := outcomes.lock(tx); err != nil {
 		return err
 	}
 	if err := r.prefetch(turns); err != nil {
 		return err
 	}
-	unrecorded, err := successes.write(t)
+	unrecorded, err := outcomes.write(t)
 	r.isolated = r.isolation.classifyRejected(tx)
 	if r.isolated || err != nil || unrecorded >= r.p.Size {
 		return err

@@ -26,7 +26,7 @@ type claimTx struct {
 	held       map[string]time.Duration // the holds of types
 	lastFlag   []byte                   // see state.Flags.QueueLast
 	isolated   []mapping.SortKey        // the isolated tasks, if isolatedKnown is set
-	recorded   []*claim                 // the successes that the transaction has written
+	recorded   []*claim                 // the outcomes that the transaction has written
 	promoted   int                      // the tasks that it has made ready
 	recovering bool                     // a type has found an expired claim
 	freedSlot  bool                     // it has ended an expired claim after the slots were counted

@@ -9,22 +9,22 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// exchange records successes in the transaction that claims their successors, which saves a commit.
+// exchange records outcomes in the transaction that claims their successors, which saves a commit.
 // It handles only the ordinary case, and leaves locked, lost and rejected rows to End.
 type exchange struct {
-	recorder  *recorder
-	successes []*store.TaskSuccess
-	written   []*settlement // by the last run of the transaction
+	recorder *recorder
+	outcomes []*store.TaskOutcome
+	written  []*settlement // by the last run of the transaction
 }
 
 // lock queues the queries that write needs.
 func (x *exchange) lock(t *state.Tx) (err error) {
 	x.written = nil
-	if len(x.successes) == 0 || t.Rejected.Searching || len(t.Rejected.Rows) > 0 {
+	if len(x.outcomes) == 0 || t.Rejected.Searching || len(t.Rejected.Rows) > 0 {
 		return nil
 	}
-	all := make([]*settlement, min(len(x.successes), maxBatch))
-	for i, s := range x.successes[:len(all)] {
+	all := make([]*settlement, min(len(x.outcomes), maxBatch))
+	for i, s := range x.outcomes[:len(all)] {
 		all[i] = &settlement{outcome: s.Outcome}
 		if all[i].claim, err = claimOf(s.Task); err != nil {
 			return err
@@ -34,10 +34,10 @@ func (x *exchange) lock(t *state.Tx) (err error) {
 	return x.recorder.lock(t, all)
 }
 
-// write returns the number of successes that it has not written.
+// write returns the number of outcomes that it has not written.
 func (x *exchange) write(t *claimTx) (left int, err error) {
 	err = x.recorder.writeLocked(t.Tx, x.written)
-	left = len(x.successes)
+	left = len(x.outcomes)
 	for _, s := range x.written {
 		if s.stored == nil || s.err != nil {
 			continue
@@ -58,7 +58,7 @@ func (x *exchange) ended(ctx context.Context, err error) {
 		if s.stored == nil || s.err != nil {
 			continue
 		}
-		if x.successes[i].Recorded = err == nil; err == nil {
+		if x.outcomes[i].Recorded = err == nil; err == nil {
 			recorded = append(recorded, s)
 		} else if errors.Is(err, storekit.ErrAmbiguous) {
 			s.ambiguous.Store(true)

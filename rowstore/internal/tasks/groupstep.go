@@ -31,7 +31,7 @@ type surveyStep struct {
 	every   time.Duration
 	due     []groupKey
 	from    surveyPosition
-	records bool // the claim records a success of this type, so it cannot omit the type
+	records bool // the claim records an outcome of this type, so it cannot omit the type
 
 	at        surveyPosition         // where run has ended
 	starts    map[groupKey]time.Time // of the groups that run has read

@@ -148,7 +148,7 @@ func (c *claimer) groupsWait(ctx context.Context, p store.TakeParams) (map[strin
 		}
 		s := c.shared.surveyOf(one)
 		step := &surveyStep{survey: s, tasks: c.fair.index.of(nil, filter{onlyType: one.Type}), finder: c.finder, every: one.GroupEvery, due: s.due()}
-		step.records = recordsAny(p.Successes, []string{one.Type})
+		step.records = recordsAny(p.Outcomes, []string{one.Type})
 		var rest time.Duration
 		step.from, rest = s.begin()
 		if rest > 0 && len(step.due) == 0 && !step.records {

@@ -74,7 +74,7 @@ func (q *runningQuery) send(t *claimTx) error {
 		from `+m.ByStatus+` where `+claimedRange(m, m.Where)+where, args...)
 }
 
-// read returns the tasks, without the isolated ones and the successes that the transaction has written.
+// read returns the tasks, without the isolated ones and the outcomes that the transaction has written.
 func (r runningTasks) read(t *claimTx) (tasks []runningTask, _ error) {
 	if err := r.wait(t); err != nil {
 		return nil, err

@@ -22,6 +22,7 @@ type selection struct {
 func (c *claimer) prefetchSearch(t *claimTx, allowed filter, n int) {
 	switch {
 	case !t.Pipelined(), !c.isolation.none.Load():
+	case t.rounds == 0 && c.promotes.Load(): // a promotion would discard the results
 	case c.o.NativeTasks:
 		c.fair.prefetch(t, allowed, n)
 	default:
@@ -36,6 +37,7 @@ func (c *claimer) prepareSearch(t *claimTx) (err error) {
 	}
 	if err == nil && c.o.NativeTasks {
 		t.promoted, err = c.fair.index.promote(t, t.isolated)
+		c.promotes.Store(t.promoted > 0)
 	}
 	return err
 }
@@ -99,7 +101,7 @@ func (c *claimer) find(t *claimTx, allowed filter, n int) (found selection, err 
 	}
 	allowed.isolated = t.isolated
 	allowed.unrecorded = t.unrecordedKeys()
-	t.forget() // a prefetched claim can be that of a success
+	t.forget() // a prefetched claim can be that of a recorded outcome
 	return c.search(t, allowed, n)
 }
 

@@ -104,19 +104,19 @@ func (c *slotCount) reached(taskType string) store.TakeWait {
 	return store.TakeWait{Reason: store.WaitSharedConcurrency, OfType: taskType != "" && c.Name == taskType}
 }
 
-// recount queues a count without a lock for each limit of a type that was full, unless a success frees one of its slots.
-func (s *sharedLimits) recount(t *claimTx, p store.TypeParams, successes []*store.TaskSuccess) (counts []*slotCount) {
+// recount queues a count without a lock for each limit of a type that was full, unless an outcome frees one of its slots.
+func (s *sharedLimits) recount(t *claimTx, p store.TypeParams, outcomes []*store.TaskOutcome) (counts []*slotCount) {
 	for _, l := range p.Concurrency {
-		if s.filled.get(l.Name) && !recordsAny(successes, l.Types) {
+		if s.filled.get(l.Name) && !recordsAny(outcomes, l.Types) {
 			counts = append(counts, s.queueCount(t, l, false))
 		}
 	}
 	return counts
 }
 
-// recordsAny reports whether a success has one of some types. An empty list stands for all types.
-func recordsAny(successes []*store.TaskSuccess, types []string) bool {
-	return slices.ContainsFunc(successes, func(s *store.TaskSuccess) bool { return len(types) == 0 || slices.Contains(types, s.Task.Type) })
+// recordsAny reports whether an outcome has one of some types. An empty list stands for all types.
+func recordsAny(outcomes []*store.TaskOutcome, types []string) bool {
+	return slices.ContainsFunc(outcomes, func(s *store.TaskOutcome) bool { return len(types) == 0 || slices.Contains(types, s.Task.Type) })
 }
 
 // freedSlots remembers the claims whose slots are free although their rows are still claimed. A handler

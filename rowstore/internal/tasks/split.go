@@ -11,17 +11,17 @@ import (
 	"github.com/outrider-dev/outrider/store"
 )
 
-// minPart is the least number of successes in each half of a claim that is split.
+// minPart is the least number of outcomes in each half of a claim that is split.
 const minPart = 32
 
 // Take implements store.Tasks.
 //
 // A worker with short handlers spends most of its time waiting for its claim, in which one process of the database updates two
-// rows for each task. A large claim is therefore split into two concurrent transactions, each with half of the successes and
+// rows for each task. A large claim is therefore split into two concurrent transactions, each with half of the outcomes and
 // of the slots. The first has all types, and the second has those with a backlog.
 func (c *claimer) Take(ctx context.Context, p store.TakeParams) ([]store.TakeResult, error) {
 	p.Size = max(p.Size, 1)
-	half := min(len(p.Successes), p.Size) / 2
+	half := min(len(p.Outcomes), p.Size) / 2
 	if half < minPart || c.o.Kind() == outrider.SQLite {
 		return c.take(ctx, p)
 	}
@@ -68,9 +68,9 @@ func (c *claimer) splittable(p store.TakeParams, firstSize int) (busy []int) {
 // split divides a claim. The tasks of the second part count as following those of the first, which alone can recover a task.
 func split(p store.TakeParams, busy []int, half int) (first, second store.TakeParams) {
 	first, second = p, p
-	first.Size, first.Successes = p.Size-half, p.Successes[half:]
+	first.Size, first.Outcomes = p.Size-half, p.Outcomes[half:]
 	first.Types = slices.Clone(p.Types)
-	second.Size, second.Successes = half, p.Successes[:half]
+	second.Size, second.Outcomes = half, p.Outcomes[:half]
 	second.Types = nil
 	second.NoRecovery = true
 	var admitting sync.Mutex

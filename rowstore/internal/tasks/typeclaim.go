@@ -65,7 +65,7 @@ func (c *typeClaim) prefetch() {
 	case !ok:
 	case c.doubtful():
 		r.fair.prefetchDue(r.t, allowed)
-	case len(r.shared.recount(r.t, c.TypeParams, r.p.Successes)) == 0:
+	case len(r.shared.recount(r.t, c.TypeParams, r.p.Outcomes)) == 0:
 		c.lockLimits()
 		r.prefetchSearch(r.t, c.limits.restrict(allowed), c.share)
 	}
@@ -112,7 +112,7 @@ func (c *typeClaim) mayGetTasks() (bool, error) {
 		}
 		r.history.set(c.Type, typeHistory{due: true})
 	}
-	for _, slots := range r.shared.recount(r.t, c.TypeParams, r.p.Successes) {
+	for _, slots := range r.shared.recount(r.t, c.TypeParams, r.p.Outcomes) {
 		if err := slots.count(r.t); err != nil || slots.full {
 			c.wait = slots.reached(c.Type)
 			return false, err
@@ -231,8 +231,8 @@ func (c *typeClaim) result() store.TakeResult {
 	if len(c.claims) == 0 && c.wait.Reason == store.WaitSharedConcurrency && r.t.freedSlot {
 		result.Wait = searchAgain
 	}
-	if len(c.claims) == 0 && c.wait.For == 0 && len(r.p.Successes) > 0 && r.o.Where.Selected() != `` {
-		result.Wait.For = searchAgain.For // the search has not seen the successes, on which the mapping's condition can depend
+	if len(c.claims) == 0 && c.wait.For == 0 && len(r.p.Outcomes) > 0 && r.o.Where.Selected() != `` {
+		result.Wait.For = searchAgain.For // the search has not seen the outcomes, on which the mapping's condition can depend
 	}
 	return result
 }

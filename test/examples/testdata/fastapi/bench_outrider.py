@@ -11,9 +11,12 @@ HANDLER_SECONDS = int(os.environ["HANDLER_MILLIS"]) / 1000
 tasks = outrider.Tasks()
 
 
-@tasks.handler("Job")
 async def job(payload: dict[str, str]) -> None:
     await asyncio.sleep(HANDLER_SECONDS)
+
+
+for i in range(int(os.environ.get("TYPES", "1"))):
+    tasks.handler(f"Job{i or ''}")(job)
 
 
 async def main() -> None:
