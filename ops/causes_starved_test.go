@@ -13,7 +13,6 @@ import (
 	"github.com/outrider-dev/outrider/ops"
 	"github.com/outrider-dev/outrider/rowstore"
 	"github.com/outrider-dev/outrider/sqlitestore"
-	"github.com/outrider-dev/outrider/store"
 )
 
 // adoptedJobs has a retry that has been due for nine minutes in row 1, and a new task in row 2.
