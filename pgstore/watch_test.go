@@ -117,7 +117,7 @@ func TestPollReadsThePreview(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer session.Leave(t.Context())
+	defer session.Leave(t.Context()) //nolint:errcheck // the database is dropped after the test
 	previewer := session.(store.StreamSession)
 	if _, err := previewer.Preview(t.Context(), 10); err != nil {
 		t.Fatal(err)

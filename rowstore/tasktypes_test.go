@@ -127,7 +127,7 @@ func TestClaimLocksOnlyTheLimitsThatItNeeds(t *testing.T) {
 
 		frozen, err := db.BeginTx(t.Context(), nil)
 		noError(t, err)
-		defer frozen.Rollback() //nolint:errcheck // the transaction only holds a lock
+		defer frozen.Rollback()
 		source := db.text(t, `select source from outbox_task_rates where name = 'a'`)
 		_, err = frozen.ExecContext(t.Context(), `update outbox_task_rates set next_at = 1 where source = '`+source+`' and name = 'a'`)
 		noError(t, err)

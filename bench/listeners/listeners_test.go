@@ -50,8 +50,8 @@ func BenchmarkListeners(b *testing.B) {
 		open func(*testing.B) outbox
 	}{
 		{"postgres", openPostgres},
-		{"mysql", func(b *testing.B) outbox { return openMySQL(b, testdb.EnvMySQL) }},     //nolint:thelper // it only selects the server
-		{"mariadb", func(b *testing.B) outbox { return openMySQL(b, testdb.EnvMariaDB) }}, //nolint:thelper // as above
+		{"mysql", func(b *testing.B) outbox { return openMySQL(b, testdb.EnvMySQL) }},    
+		{"mariadb", func(b *testing.B) outbox { return openMySQL(b, testdb.EnvMariaDB) }},
 		{"sqlite", openSQLite},
 	} {
 		for _, listeners := range []int{1, 20, 50} {
