@@ -50,7 +50,7 @@ func BenchmarkListeners(b *testing.B) {
 		open func(*testing.B) outbox
 	}{
 		{"postgres", openPostgres},
-		{"mysql", func(b *testing.B) outbox { return openMySQL(b, testdb.EnvMySQL) }},    
+		{"mysql", func(b *testing.B) outbox { return openMySQL(b, testdb.EnvMySQL) }},
 		{"mariadb", func(b *testing.B) outbox { return openMySQL(b, testdb.EnvMariaDB) }},
 		{"sqlite", openSQLite},
 	} {
