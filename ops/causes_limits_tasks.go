@@ -176,8 +176,23 @@ func (l *taskWaits) finding(e store.Entry, subject string) []Finding {
 		f = f.remedy("wait, or if a reported cost was wrong, end the debt with outrider retry ID on a waiting task", f.Next)
 	} else if holders := l.slotHolders(w, e); len(holders) > 0 {
 		f = l.describeHolders(f, w, e, holders)
+	} else if higher := l.higherType(w); higher != "" {
+		f.Message += ", behind higher priorities" + ofType(higher)
 	}
 	return []Finding{f}
+}
+
+// higherType returns a type with due tasks that gets the worker's rate or cost first, or "" if there is none.
+func (l *taskWaits) higherType(w taskWait) string {
+	if w.OfType || !slices.Contains([]store.WaitReason{store.WaitRate, store.WaitInstanceRate, store.WaitCost}, w.Reason) {
+		return ""
+	}
+	for _, q := range l.backlog.Queues {
+		if other, ok := l.limitsIn(w.by.owner, q.Type); ok && other.Priority > w.by.Priority {
+			return q.Type
+		}
+	}
+	return ""
 }
 
 // slotHolders returns the running tasks that occupy the slots for which a task waits, the oldest first.

@@ -156,20 +156,21 @@ func (x instance) obstacle() string {
 // chooseWait returns the reason for which a task waits, given the instances that run its type.
 //
 // Any of them can start the task. If one has reached a limit, the task waits for that limit, whatever keeps the others
-// from claiming. A reason such as an outage applies only if every instance has one. rated reports that group_rate
-// applies to the task.
+// from claiming. A limit that all instances share precedes that of one process, because more workers would not help. A
+// reason such as an outage applies only if every instance has one. rated reports that group_rate applies to the task.
 func chooseWait(instances []instance, rated bool) (chosen taskWait, ok bool) {
-	var obstacles []taskWait
+	var limits, obstacles []taskWait
 	for _, x := range instances {
 		waits := x.waits()
-		for _, w := range waits {
-			if w.isLimit() && (rated || w.Reason != store.WaitGroupRate) {
-				return w, true
-			}
-		}
-		if len(waits) > 0 && !waits[0].isLimit() {
+		if i := slices.IndexFunc(waits, func(w taskWait) bool { return w.isLimit() && (rated || w.Reason != store.WaitGroupRate) }); i >= 0 {
+			limits = append(limits, waits[i])
+		} else if len(waits) > 0 && !waits[0].isLimit() {
 			obstacles = append(obstacles, waits[0])
 		}
+	}
+	if len(limits) > 0 {
+		shared := slices.IndexFunc(limits, func(w taskWait) bool { return limitTexts[w.Reason].more == workersDoNotHelp })
+		return limits[max(shared, 0)], true
 	}
 	if len(obstacles) == 0 || len(obstacles) < len(instances) {
 		return taskWait{}, false

@@ -65,6 +65,7 @@ func TestTaskShowsTheReasonThatItsWorkersReport(t *testing.T) {
 			"wait on rate: 420/m across all workers; raise rate of worker app": {report(store.WaitOutage), report(store.WaitRate)},
 			"wait on rate: 6/s across all workers; raise rate of type mail": {
 				workerReport(store.ReportedWait{Reason: store.WaitRate, OfType: true, Types: []string{"mail"}}, mailLimits)},
+			"wait on shared_concurrency: 5 across all workers":                       {report(store.WaitConcurrency), report(store.WaitSharedConcurrency), report(store.WaitConcurrency)},
 			"raise SharedRate of the worker's task.Config":                           {unnamed},
 			"wait on instance_rate: 8/s per process":                                 {report(store.WaitInstanceRate)},
 			"wait on the setting every: 1m per process; lower the setting every":     {report(store.WaitEvery)},
@@ -83,6 +84,32 @@ func TestTaskShowsTheReasonThatItsWorkersReport(t *testing.T) {
 		waiting := f.reason(b.service, "worker-waiting")
 		equal(f, "the reason of the finding", waiting.WaitReason, store.WaitClaimError)
 		equal(f, "the cause of the delay", f.reason(b.service, "sla-exceeded").Because, "worker-waiting")
+	})
+}
+
+func TestRateNamesTheTypeThatGoesFirst(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		b := stagedTasks(f)
+		b.addLateTask("mail")
+		b.addLateTask("urgent")
+		f.reportWorkers(workerReport(store.ReportedWait{Reason: store.WaitRate}, mailLimits, store.TaskLimits{Type: "urgent", WorkerRate: 7}))
+		f.wantText("the reason", b.explanation(f.Context(), "1").Reasons[0].Text, "across all workers, behind higher priorities of type urgent")
+	})
+}
+
+func TestGoWorkersOfTwoReleasesDoNotDiffer(t *testing.T) {
+	eachDatabase(t, func(f *fixture) {
+		b := stagedTasks(f)
+		b.addLateTask("mail")
+		previous, current := workerReport(store.ReportedWait{}, mailLimits), workerReport(store.ReportedWait{}, mailLimits)
+		previous.Name, previous.Release = "host/2", ""
+		current.Settings[0].Target = ops.TargetApplication
+		f.reportWorkers(previous, current)
+		for _, reason := range b.explanation(f.Context(), "1").Reasons {
+			if strings.Contains(reason.Text, "differ") {
+				f.Errorf("a reason is %q", reason.Text)
+			}
+		}
 	})
 }
 

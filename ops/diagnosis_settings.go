@@ -128,7 +128,10 @@ func (q *Queries) checkSettings(ctx context.Context, status store.Status) (findi
 	all := settings.all
 	for i, p := range all {
 		other := slices.IndexFunc(all[i:], func(o processSettings) bool {
-			o.OnFailed = p.OnFailed // missingFailureHandlers reports this difference
+			o.OnFailed = p.OnFailed                                                         // missingFailureHandlers reports this difference
+			if cmp.Or(o.Target, TargetApplication) == cmp.Or(p.Target, TargetApplication) { // a Go worker of 0.10.0 reports none
+				o.Target = p.Target
+			}
 			return p.Destination != "" && o.Destination == p.Destination && o.Type == p.Type && o.DeliverySettings != p.DeliverySettings
 		})
 		if other >= 0 && !slices.ContainsFunc(findings, func(f Finding) bool { return f.Destination == p.Destination }) {

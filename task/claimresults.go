@@ -88,6 +88,7 @@ func (r *round) noteResults(ctx context.Context, requests []request, results []s
 		}
 		q.alone = false
 		q.failing = false
+		q.noteLimit(results[i])
 		switch result := results[i]; {
 		case len(result.Tasks) > 0:
 			r.noteTasks(q, result)
@@ -177,6 +178,7 @@ func (r *round) noteWait(q request, wait store.TakeWait) {
 }
 
 func (r *round) foundNothing(k *kind) {
+	k.limited = reachedLimit{}
 	k.idleAt = time.Now()
 	k.wait = Wait{}
 	r.retryIn(r.polls.foundNothing(k))

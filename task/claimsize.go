@@ -162,10 +162,17 @@ func (s *situation) slotsWait(k *kindState, ofType bool) Wait {
 	switch {
 	case k.delayedBy.Reason != "" && (k.count[paced] > 0 || !ofType && !k.delayedBy.OfType && s.total[paced] > 0):
 		return k.delayedBy
+	case !ofType && s.stillLimited(k):
+		return k.limited.Wait
 	case s.total[resting] > 0:
 		return Wait{Reason: store.WaitEvery}
 	}
 	return Wait{Reason: store.WaitConcurrency, OfType: ofType}
+}
+
+// stillLimited reports whether kind.limited applies. Shared slots stay full at least while the kind's own tasks are running.
+func (s *situation) stillLimited(k *kindState) bool {
+	return s.now.Before(k.limited.expires) || k.limited.Reason == store.WaitSharedConcurrency && k.count.claims() > 0
 }
 
 // follows reports whether a kind must wait for one whose turn came first, but which had no room.

@@ -31,6 +31,7 @@ type kind struct {
 	notBefore  time.Time // a claim before this time would be empty, because of a rate, a cost or an error
 	postponed  Wait      // the reason for notBefore
 	delayedBy  Wait      // the rate that has delayed the start of its latest task, if any
+	limited    reachedLimit
 	idleAt     time.Time // when a claim or forecast last found nothing; zero if the last claim found a task
 	alone      bool      // the last claim has returned an error, so the next one has no other kind
 	failing    bool      // the last claim has returned an error, although it had no other kind

@@ -18,6 +18,26 @@ type Wait struct {
 	Until time.Time
 }
 
+// limitMemory is for how long a shared limit counts as reached, beyond the time that the store has named.
+const limitMemory = 5 * time.Second
+
+// reachedLimit is the shared limit that the latest search for a kind's tasks has reached, if any. A worker without
+// a free slot does not ask again, but that limit remains the reason, because more slots would not help.
+type reachedLimit struct {
+	Wait
+	expires time.Time
+}
+
+// noteLimit updates kind.limited. A claim that has no room for a kind shows nothing about its limits.
+func (k *kind) noteLimit(result store.TakeResult) {
+	switch wait := result.Wait; {
+	case wait.Reason == store.WaitSharedConcurrency, wait.Reason == store.WaitGroupRate, wait.Reason == store.WaitCost:
+		k.limited = reachedLimit{waitOf(wait), time.Now().Add(max(wait.For, wait.Debt) + limitMemory)}
+	case wait.Reason == "", len(result.Tasks) > 0:
+		k.limited = reachedLimit{}
+	}
+}
+
 // waitOf converts the reason that the store has returned.
 func waitOf(stored store.TakeWait) Wait {
 	wait := Wait{Reason: stored.Reason, OfType: stored.OfType}

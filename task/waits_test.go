@@ -114,6 +114,50 @@ func (c waitCase) check(t *testing.T) {
 	}
 }
 
+// limitedQueue has a backlog of the type "b", and the type "a" has reached a limit.
+type limitedQueue struct {
+	backlogQueue
+	reached store.TakeWait
+}
+
+func (q *limitedQueue) Take(ctx context.Context, p store.TakeParams) ([]store.TakeResult, error) {
+	i := slices.IndexFunc(p.Types, func(one store.TypeParams) bool { return one.Type == "a" })
+	if i < 0 {
+		return q.backlogQueue.Take(ctx, p)
+	}
+	p.Types = slices.Delete(slices.Clone(p.Types), i, i+1)
+	results, err := q.backlogQueue.Take(ctx, p)
+	return slices.Insert(results, i, store.TakeResult{Wait: q.reached}), err
+}
+
+func TestSharedLimitRemainsTheReasonOnABusyWorker(t *testing.T) {
+	for _, reached := range []store.TakeWait{
+		{Reason: store.WaitSharedConcurrency, OfType: true},
+		{Reason: store.WaitGroupRate, OfType: true, For: 10 * time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			q := &limitedQueue{reached: reached, backlogQueue: backlogQueue{claimed: map[string]time.Time{}}}
+			each := Type{Do: func(context.Context, *store.Task) error { time.Sleep(400 * time.Millisecond); return nil }}
+			w, err := New(Config{Tasks: q, Concurrency: 4, Logger: slog.New(slog.DiscardHandler), Types: map[string]Type{"a": each, "b": each}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			ctx, stop := context.WithCancel(t.Context())
+			var running sync.WaitGroup
+			running.Go(func() { w.Run(ctx) })
+			defer running.Wait()
+			defer stop()
+			for range 50 {
+				time.Sleep(370 * time.Millisecond)
+				waits := w.Waits()
+				if !slices.Contains(waits, Wait{Type: "a", Reason: reached.Reason, OfType: true}) || !slices.Contains(waits, Wait{Type: "b", Reason: store.WaitConcurrency}) {
+					t.Fatalf("the waits are %+v", waits)
+				}
+			}
+		})
+	}
+}
+
 func TestFaultyTypeStopsNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := &reasonQueue{err: errors.New("denied"), backlogQueue: backlogQueue{claimed: map[string]time.Time{}}}
