@@ -111,7 +111,7 @@ func TestCrashedAndInterruptedTasksKeepTheirSharedSlots(t *testing.T) {
 		expectLimited(t, q, p.YieldTo[0], "4", "")
 		db.exec(t, `update outbox_tasks set status = 'DONE' where id = 4`)
 		db.shiftRates(t, time.Hour)
-		expectLimited(t, q, p, "", "") // the higher type's next start is due
+		expectLimited(t, q, p, "", store.WaitPriority) // the higher type's next start is due
 	})
 }
 
