@@ -169,9 +169,6 @@ func TestRoundTripsDoNotGrowWithTheTypes(t *testing.T) {
 	onProxiedTasks(t, testkit.Form([]string{"Postgres"}, []string{"Postgres", "PgBouncer", "MySQL", "MariaDB"}), func(t *testing.T, db *proxiedTasks) {
 		for _, c := range cases {
 			for _, types := range []int{1, 20, 200} {
-				if c.groups && types > 20 && db.dialect == outrider.MySQL { // its statements exceed the size of one request
-					continue
-				}
 				p := store.TakeParams{Size: size, Types: typesNamed(c.limit, db.fillTypes(t, types, claims*size, c.groups)...)}
 				q := db.distant.tasks(t, rowstore.OutboxTasks, 0)
 				var counts []int // the lowest omits preparing statements, and the first claim's wrong predictions
