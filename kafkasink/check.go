@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/outrider-dev/outrider"
 	"github.com/outrider-dev/outrider/sink"
@@ -32,7 +34,7 @@ const pingTimeout = 3 * time.Second
 func (c *client) ping(ctx context.Context, brokers []string) error {
 	for next := 1; next < len(brokers); next++ {
 		limited, cancel := context.WithTimeout(ctx, pingTimeout)
-		err := c.kc.Ping(limited)
+		err := c.pingWithCause(limited)
 		cancel()
 		if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil {
 			return err
@@ -41,7 +43,25 @@ func (c *client) ping(ctx context.Context, brokers []string) error {
 			return err
 		}
 	}
-	return c.kc.Ping(ctx)
+	return c.pingWithCause(ctx)
+}
+
+// maxPings is how often a check asks a broker that closes its connections.
+const maxPings = 5
+
+// pingWithCause repeats a ping that has lost its connection without learning why.
+//
+// A ping can share a connection with the library's own requests. If the broker closes that connection, for example
+// because it requires a login, only the first request gets the cause. A ping on a new connection gets it too.
+func (c *client) pingWithCause(ctx context.Context) (err error) {
+	for range maxPings {
+		err = c.kc.Ping(ctx)
+		netErr, isNet := errors.AsType[net.Error](err)
+		if !kgo.IsRetryableBrokerErr(err) || isNet && netErr.Timeout() {
+			break
+		}
+	}
+	return err
 }
 
 func (s *Sink) check(ctx context.Context, leaders bool) error {

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -151,6 +152,24 @@ func TestMismatchIsReported(t *testing.T) {
 				t.Errorf("more than one line:\n%s", log.String())
 			}
 		})
+	}
+}
+
+// The broker closes the connection at the first request, so the second does not learn the cause from it.
+func TestChecksOnOneConnectionAllNameTheCause(t *testing.T) {
+	t.Parallel()
+	broker, _, _ := testdb.KafkaSASL(t)
+	s := closeLater(t, open(t, Config{Brokers: []string{broker}}))
+	for range 10 {
+		var checks sync.WaitGroup
+		for range 2 {
+			checks.Go(func() {
+				if text := fmt.Sprint(s.Check(t.Context())); !strings.Contains(text, "SASL") || !strings.Contains(text, broker) {
+					t.Errorf("got %s", text)
+				}
+			})
+		}
+		checks.Wait()
 	}
 }
 
