@@ -2,6 +2,7 @@ package examples
 
 import (
 	"fmt"
+	"sync"
 	"testing"
 
 	"github.com/outrider-dev/outrider/internal/testkit/testdb"
@@ -17,8 +18,10 @@ func BenchmarkEmbeddedTypes(b *testing.B) {
 			return c.start(d, outriderQueue, interpreter, "bench_outrider"+p.extension).d
 		}
 	}
+	var built sync.Once // a second build would replace the jar of the running application
+	spring := func(b *testing.B, types int) *deployment { return c.startSpring(b, types, &built) }
 	for name, start := range map[string]func(*testing.B, int) *deployment{
-		"Python": script(fastAPI, ".venv/bin/python"), "Node": script(express, "node"), "Spring": c.startSpring,
+		"Python": script(fastAPI, ".venv/bin/python"), "Node": script(express, "node"), "Spring": spring,
 	} {
 		b.Run(name, func(b *testing.B) {
 			types := map[string]int{"many": 20, "one": 1}
@@ -33,11 +36,11 @@ func BenchmarkEmbeddedTypes(b *testing.B) {
 }
 
 // startSpring runs the application of BenchmarkDBScheduler, with one type or with 20.
-func (c peerCase) startSpring(b *testing.B, types int) *deployment {
+func (c peerCase) startSpring(b *testing.B, types int, built *sync.Once) *deployment {
 	b.Helper()
 	copySchedulerProject(b)
 	d := deploySpring(b, "scheduler", testdb.Postgres)
-	d.output("mvn", "--batch-mode", "--quiet", "checkstyle:check", "package")
+	built.Do(func() { d.output("mvn", "--batch-mode", "--quiet", "checkstyle:check", "package") })
 	d.exec(schedulerTable)
 	profile := "default"
 	if types > 1 {
