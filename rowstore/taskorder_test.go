@@ -182,3 +182,21 @@ func TestExpiredClaimIsRecoveredUnderABacklog(t *testing.T) {
 		})
 	})
 }
+
+func TestRetryKeepsItsPlaceFarBehindTheHead(t *testing.T) {
+	onBacklogs(t, func(b *taskBacklog) {
+		b.add("rrr")
+		var old []*store.Task
+		for len(old) < 3 {
+			old = append(old, b.claim()...)
+		}
+		want := b.add(strings.Repeat("n", 13)) + "r"
+		b.snooze(old[:1])
+		want += b.add(strings.Repeat("n", 10)) + "rr"
+		b.snooze(old[1:])
+		want += b.add("nnnn")
+		if got := b.run(len(want), "n", nil); got != want {
+			b.t.Errorf("the order is %s, want %s", got, want)
+		}
+	})
+}

@@ -102,9 +102,10 @@ func (r readyTasks) timedHead(priority int) lookup[*claim] {
 	return lockingFirst(r.t, r.o, r.timedWithoutGroup(), r.with(priority))
 }
 
-// anyTimed has a row for each task of timedHead, and locks none.
-func (r readyTasks) anyTimed(priority int) lookup[int] {
-	return lookup[int]{query: `select 1 from ` + r.timedWithoutGroup() + ` limit ?`, args: r.with(priority), scan: scanValue[int]}
+// firstTimed reads the available_at of the tasks of timedHead, in microseconds since 1970. It locks none.
+func (r readyTasks) firstTimed(priority int) lookup[int64] {
+	query := `select ` + r.o.Times.Micros(r.o.NextAttempt) + ` from ` + r.timedWithoutGroup() + ` limit ?`
+	return lookup[int64]{query: query, args: r.with(priority), scan: scanValue[int64]}
 }
 
 func (r readyTasks) timedWithoutGroup() string {
