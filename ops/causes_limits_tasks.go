@@ -179,7 +179,20 @@ func (l *taskWaits) finding(e store.Entry, subject string) []Finding {
 	} else if higher := l.higherType(w); higher != "" {
 		f.Message += ", behind higher priorities" + ofType(higher)
 	}
+	if w.Reason == waitGroupConcurrency {
+		f.Message += l.furtherLimit(e.Type)
+	}
 	return []Finding{f}
+}
+
+// furtherLimit returns the end of the message for a full group, if the workers have also reached another limit.
+// Raising group_concurrency alone may then start no further task.
+func (l *taskWaits) furtherLimit(taskType string) string {
+	w, ok := chooseWait(l.workers.instancesFor(taskType), false)
+	if !ok || !w.isLimit() || w.Reason == store.WaitPriority {
+		return ""
+	}
+	return fmt.Sprintf("; %s has also reached %s", w.owner(), w.limit())
 }
 
 // higherType returns a type with due tasks that gets the worker's rate or cost first, or "" if there is none.

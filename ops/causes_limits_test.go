@@ -121,5 +121,10 @@ func TestGroupRateHasOneFindingForItsType(t *testing.T) {
 		}
 		equal(f, "the limits", strings.Join(messages, "\n"),
 			"1 task of type sync waits on group_concurrency: 1 in group \"g1\"\n26 tasks of type sync wait on group_rate: 1/h per group")
+
+		f.reportWorkers(workerReport(store.ReportedWait{Reason: store.WaitConcurrency},
+			store.TaskLimits{Type: "sync", GroupConcurrency: 1, WorkerConcurrency: 1}))
+		f.wantText("a full group of a full worker", b.explanation(f.Context(), "3").Reasons[0].Text,
+			`on group_concurrency: 1 in group "g1"; worker app has also reached concurrency: 1`)
 	})
 }
