@@ -78,7 +78,7 @@ func allPoints() (points []point) {
 			add(k, cleanup, "cleanup", `delete .*from \S*(outbox_events|outbox_tasks|orders)`)
 			add(k, redrive, "bulk", `update \S*outbox_operation_items`)
 		}
-		add(tasks, deliver, "rate", `update \S*rates`)
+		add(tasks, deliver, "rate", `insert into \S*rates`)
 		add(tasks, deliver, "group", `select [^;]*, group_key, [^;]* else 0 end\s+from \S*outbox_tasks[^;]*RUNNING.*update \S*outbox_tasks`)
 		add(tasks, deliver, "outcome", `update \S*outbox_tasks.*done_at`)
 		add(tasks, recur, "schedule", `insert into \S*outbox_tasks.*update \S*schedules`)
