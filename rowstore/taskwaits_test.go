@@ -186,3 +186,19 @@ func TestLargeClaimIsRecordedWhole(t *testing.T) {
 		p.expectColumn(t, `select count(*) from outbox_tasks group by status order by status`, strings.TrimSpace(fmt.Sprintln(size-1, size+1, size)))
 	})
 }
+
+// The claim reads the database's clock several round trips before it converts the paced start to that clock.
+func TestSlowClaimDoesNotShortenTheIntervalOfAGroup(t *testing.T) {
+	t.Parallel()
+	onProxiedTasks(t, []string{"Postgres", "MySQL"}, func(t *testing.T, db *proxiedTasks) {
+		db.insert(t, "outbox_tasks", 2, `'tenant', null`)
+		q := db.distant.tasks(t, rowstore.OutboxTasks, 0)
+		db.proxy.SetDelay(60 * time.Millisecond)
+		p := onetype.Params{Type: "mail", GroupEvery: time.Hour, Pace: store.Pace{Every: time.Millisecond}}
+		tasks, _ := claimRated(t, q, p, 1)
+		_, wait := expectLimited(t, db.tasks(t, rowstore.OutboxTasks, 0), p, "", store.WaitGroupRate)
+		if gap := time.Now().Add(wait).Sub(tasks[0].Start); gap < time.Hour-50*time.Millisecond {
+			t.Errorf("the group's next start is %v after its last", gap)
+		}
+	})
+}

@@ -30,9 +30,11 @@ type groupRate struct {
 	taskType string
 	every    int64
 	survey   *groupSurvey
+	paced    bool // the worker's own rate can delay the starts
 
-	now  int64
-	next map[string]int64 // by state.GroupName, for the groups that read was called for
+	now     int64
+	askedAt time.Time        // just before now, by the clock of this process
+	next    map[string]int64 // by state.GroupName, for the groups that read was called for
 	// lowered reports that read has lowered a time. The other groups then probably need that too.
 	lowered bool
 	// leftGroups reports that the search has left some groups to the next claim.
@@ -87,15 +89,17 @@ func (l *groupRate) fetch(t *claimTx, names []string) error {
 		l.next[name] = read.next[name]
 	}
 	l.now = read.now
+	l.askedAt = read.askedAt
 	return nil
 }
 
 // groupStarts has the next starts of the groups that all types read in one round trip.
 type groupStarts struct {
 	queued
-	names []string
-	next  map[string]int64
-	now   int64
+	names   []string
+	next    map[string]int64
+	now     int64
+	askedAt time.Time
 }
 
 func queueGroupStarts(t *claimTx, names []string) *groupStarts {
@@ -108,6 +112,7 @@ func queueGroupStarts(t *claimTx, names []string) *groupStarts {
 					return err
 				}
 			}
+			read.askedAt = time.Now()
 			return t.Queue(func(r *sql.Rows) error { return r.Scan(&read.now) }, `select `+t.Now())
 		})
 		return read
@@ -149,7 +154,10 @@ func (l *groupRate) reserve(t *claimTx, claims []*claim, starts []int64) error {
 		if err := l.read(t, []string{c.group}); err != nil {
 			return err
 		}
-		name, start := l.name(c.group), max(starts[i], l.now, l.now+time.Until(c.start).Microseconds())
+		name, start := l.name(c.group), max(starts[i], l.now)
+		if l.paced { // however long the claim has taken, the converted start must not be too early
+			start = max(start, l.now+c.start.Sub(l.askedAt).Microseconds())
+		}
 		used := period{l.next[name], min(max(l.next[name], start-groupCatchUp), start) + l.every}
 		l.next[name], written[name] = used.to, used.to
 		c.reserved = append(c.reserved, func(ctx context.Context) {

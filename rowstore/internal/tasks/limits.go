@@ -85,7 +85,7 @@ func (s *sharedLimits) lock(t *claimTx, p store.TypeParams) *claimLimits {
 	groups := groupLock{rateLockOf(t, "groups of "+s.o.Source, p.Type)}
 	if p.GroupEvery > 0 { // it must be first, because its reserve can return errContended
 		c.groups.rate = &groupRate{o: s.o, groupLock: groups, taskType: p.Type, every: storekit.CeilMicros(p.GroupEvery),
-			survey: s.surveyOf(p), next: map[string]int64{}}
+			paced: p.Pace.Every > 0, survey: s.surveyOf(p), next: map[string]int64{}}
 		c.all = append(c.all, c.groups.rate)
 	}
 	if p.GroupLimit > 0 {
