@@ -33,7 +33,7 @@ type groupRate struct {
 	paced    bool // the worker's own rate can delay the starts
 
 	now     int64
-	askedAt time.Time        // just before now, by the clock of this process
+	askedAt time.Time        // when this process sent the query for the field now
 	next    map[string]int64 // by state.GroupName, for the groups that read was called for
 	// lowered reports that read has lowered a time. The other groups then probably need that too.
 	lowered bool
